@@ -6,6 +6,7 @@
 #define INO    7
 #define THREAD 100
 #define SIZE   FS_BLOCK
+#define PAGES  (SIZE / KIB(4))
 #define OLD_NS 1
 
 static struct kcache *k;
@@ -191,6 +192,57 @@ TEST(each_write_allows_four_replies_for_each_fetched_page)
     end();
 }
 
+/* How many replies are masked, beginning so long after a write. */
+static unsigned masked_after(unsigned seconds)
+{
+    unsigned n = 0;
+    write_at(THREAD, 0, 1);
+    fake.now_ns += seconds * UINT64_C(1000000000);
+    while (masks(REPLY_UNSEEN))
+        n++;
+    return n;
+}
+
+TEST(two_seconds_after_a_write_only_one_reply_is_allowed_for_four_pages)
+{
+    begin();
+    assert_int_equal(masked_after(1), 4 * PAGES);
+    assert_int_equal(masked_after(2), PAGES / 4 + 1);
+    end();
+}
+
+TEST(a_mask_ends_early_only_once_a_minute)
+{
+    begin();
+    assert_int_equal(masked_after(2), PAGES / 4 + 1);
+    assert_int_equal(masked_after(58), 4 * PAGES);
+    assert_int_equal(masked_after(2), PAGES / 4 + 1);
+    end();
+}
+
+static bool has_timeout_after_expiry(void)
+{
+    (void)masked_after(2);
+    struct volume_attr a = fake.valid.attr;
+    fake.valid.until_ns = UINT64_MAX;
+    return attr_cache_grant(k, &a).timeout_ns > 0;
+}
+
+TEST(the_reply_after_an_early_end_has_a_timeout)
+{
+    begin();
+    assert_true(has_timeout_after_expiry());
+    end();
+}
+
+TEST(it_has_none_if_the_kernel_may_have_an_old_mode)
+{
+    begin();
+    fake.valid.attr.mode = S_IFREG | 0600;
+    assert_false(has_timeout_after_expiry());
+    end();
+}
+
 TEST(replies_before_a_masked_one_earn_no_timeout)
 {
     begin();
@@ -215,4 +267,8 @@ T_MAIN(T(an_untested_kernel_gets_the_true_mtime), T(a_read_gets_the_old_mtime),
        T(no_reply_is_discarded_until_a_writer_has_raised_the_size),
        T(a_hole_in_the_last_page_drops_the_pages),
        T(each_write_allows_four_replies_for_each_fetched_page),
+       T(two_seconds_after_a_write_only_one_reply_is_allowed_for_four_pages),
+       T(a_mask_ends_early_only_once_a_minute),
+       T(the_reply_after_an_early_end_has_a_timeout),
+       T(it_has_none_if_the_kernel_may_have_an_old_mode),
        T(replies_before_a_masked_one_earn_no_timeout))
