@@ -167,6 +167,14 @@ static bool restart(struct cached_attr *c, const struct valid_attr *valid, uint6
     return true;
 }
 
+void attr_cache_skip_repeats(struct inode_entry *e, const struct valid_attr *valid)
+{
+    if (restart(&e->attr, valid, clock_mono_ns())) {
+        e->attr.repeats = REPEATS;
+        e->attr.acl_dropped = true;
+    }
+}
+
 static bool is_repeated(const struct cached_attr *c)
 {
     return c->repeats >= REPEATS && c->acl_dropped;
@@ -300,10 +308,8 @@ void attr_cache_mkdir(struct kcache *k, const struct volume_attr *dir)
     struct inode_entry *e =
         is_valid && is_unchanged(&valid.attr, dir) ? entry_get(b, dir->ino, false) : NULL;
 
-    if (e && restart(&e->attr, &valid, clock_mono_ns())) {
-        e->attr.repeats = REPEATS;
-        e->attr.acl_dropped = true;
-    }
+    if (e)
+        attr_cache_skip_repeats(e, &valid);
     bucket_unlock(b);
 }
 

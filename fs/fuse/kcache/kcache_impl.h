@@ -70,6 +70,10 @@ struct mtime_mask {
     bool needs_replies;          /* the kernel may have an old mode, owner or link count */
     unsigned direct_writes;      /* in progress */
     uint64_t replies;            /* masked since the last write */
+    uint64_t idle_ns;            /* from when the file counts as idle, unless it is written again */
+    uint64_t idle_replies;       /* masked since then */
+    bool expired;                /* there were too many of those; until the next write */
+    uint64_t next_expiry_ns;     /* the earliest time when that may happen again */
     uint64_t size_min, size_max; /* the bounds of the kernel's size */
     uint32_t extender;           /* the thread whose call last raised size_min */
     uint64_t extended_ns;
@@ -178,6 +182,9 @@ void entry_destroy(struct inode_entry *e); /* one that is in no bucket any more 
 
 /* -ENOENT: the kernel has no such inode. Otherwise its attributes are invalidated, or nothing is mounted. */
 int attr_cache_notify(struct kcache *k, fs_ino ino);
+/* With the bucket locked: the next reply with these attributes may have a timeout. The kernel must have their mode,
+ * owners and size already, and no older ACL. */
+void attr_cache_skip_repeats(struct inode_entry *e, const struct valid_attr *valid);
 
 /* --- mtime_mask.c --- */
 

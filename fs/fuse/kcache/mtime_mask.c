@@ -26,6 +26,11 @@
 #define REPLIES_PER_PAGE 4
 #define PAGE_BYTES       KIB(4)
 
+/* Far fewer are allowed once the writes seem to be over. That guess costs all pages, so it is made rarely. */
+#define IDLE_NS              UINT64_C(2000000000)
+#define PAGES_PER_IDLE_REPLY 4
+#define EXPIRY_INTERVAL_NS   UINT64_C(60000000000)
+
 bool mtime_mask_is_supported(unsigned version)
 {
     return version >= LINUX_OLDEST && version <= LINUX_NEWEST;
@@ -135,7 +140,9 @@ void mtime_mask_wrote(struct page_handle *h, uint32_t thread, uint64_t off, uint
     struct mtime_mask *m = &h->entry->open->mask;
 
     m->written = true;
-    m->replies = 0;
+    m->expired = false;
+    m->replies = m->idle_replies = 0;
+    m->idle_ns = clock_mono_ns() + IDLE_NS;
     /* A mapping may have stored bytes beyond the old end, where the hole must read as zeros. */
     m->drop_is_due |= off > m->size_min && m->size_min % (uint64_t)getpagesize() != 0;
     if (off + n > m->size_min) {
@@ -156,13 +163,18 @@ static bool has_current_pages(const struct open_pages *o, const struct volume_at
            !o->mask.direct_writes && !o->mask.drop_is_due;
 }
 
+static uint64_t cached_pages(const struct inode_entry *e, const struct volume_attr *a)
+{
+    return MIN(e->sent.fetched_pages, pages_of(a->size));
+}
+
 static bool may_mask(const struct inode_entry *e, const struct volume_attr *a)
 {
     if (!e || !e->open || !e->sent.mode || a->mtime_ns == e->sent.mtime_ns)
         return false;
     const struct mtime_mask *m = &e->open->mask;
-    return m->written && !m->forbidden && has_current_pages(e->open, a) &&
-           m->replies < REPLIES_PER_PAGE * MIN(e->sent.fetched_pages, pages_of(a->size)) &&
+    return m->written && !m->forbidden && !m->expired && has_current_pages(e->open, a) &&
+           m->replies < REPLIES_PER_PAGE * cached_pages(e, a) &&
            !e->attr.invalidating && clock_mono_ns() >= e->attr.until_ns;
 }
 
@@ -177,17 +189,31 @@ static bool may_discard(const struct inode_entry *e, uint32_t thread, const stru
            a->size == m->size_min && a->size == m->size_max;
 }
 
+static bool should_expire(const struct inode_entry *e, const struct volume_attr *a)
+{
+    const struct mtime_mask *m = &e->open->mask;
+
+    return m->idle_replies >= MAX(cached_pages(e, a) / PAGES_PER_IDLE_REPLY, 1U) &&
+           clock_mono_ns() >= m->next_expiry_ns;
+}
+
 /* attr_cache.c takes earlier replies as applied, so its count starts again. */
 static void count_masked(struct inode_entry *e)
 {
-    e->open->mask.replies++;
+    struct mtime_mask *m = &e->open->mask;
+
+    m->replies++;
+    m->idle_replies += clock_mono_ns() >= m->idle_ns;
     e->attr.stamp = 0;
     e->attr.only = false;
 }
 
 /* The notification also discards other replies in flight. None of those can revoke a permission: the attributes
- * are valid, and their next change waits for the bucket's lock. */
-static bool mask_stat(struct kcache *k, uint32_t thread, struct volume_attr *a)
+ * are valid, and their next change waits for the bucket's lock.
+ *
+ * The last reply of an expiring mask is always discarded. The kernel then has no ACL, and can do without any later
+ * reply with these attributes as well. So the next one may have a timeout, instead of thousands going without. */
+static bool discard_reply(struct kcache *k, uint32_t thread, bool is_last, struct volume_attr *a)
 {
     struct valid_attr now;
     bool is_valid;
@@ -199,6 +225,12 @@ static bool mask_stat(struct kcache *k, uint32_t thread, struct volume_attr *a)
     if (masks) {
         count_masked(e);
         *a = now.attr;
+    }
+    if (masks && is_last)
+        attr_cache_skip_repeats(e, &now);
+    if (is_last && e && e->open) {
+        e->open->mask.expired = true;
+        e->open->mask.next_expiry_ns = clock_mono_ns() + EXPIRY_INTERVAL_NS;
     }
     bucket_unlock(b);
     return masks;
@@ -212,12 +244,14 @@ bool mtime_mask_apply(struct kcache *k, enum attr_reply kind, uint32_t thread,
     struct bucket *b = bucket_lock(k, a->ino);
     struct inode_entry *e = entry_find(b, a->ino);
     const bool masks = may_mask(e, a);
+    const bool is_last = masks && should_expire(e, a);
+    const bool discards = kind == REPLY_STAT || is_last;
 
-    if (masks && kind == REPLY_UNSEEN) {
+    if (masks && !discards) {
         a->mtime_ns = e->sent.mtime_ns;
         record(e, kind, a);
         count_masked(e);
     }
     bucket_unlock(b);
-    return masks && (kind == REPLY_UNSEEN || mask_stat(k, thread, a));
+    return masks && (!discards || discard_reply(k, thread, is_last, a));
 }
