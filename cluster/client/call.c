@@ -486,6 +486,12 @@ void call_send(struct client *c, struct client_call *call, uint64_t deadline_ns,
         pool_failed(c, call);
 }
 
+int call_receive(struct client *c, struct client_call *call, uint64_t deadline_ns,
+                 struct client_cancel *cancel)
+{
+    return receive_frame(c, call, deadline_ns, cancel);
+}
+
 int call_run(struct client *c, struct client_call *call, uint64_t deadline_ns,
              struct client_cancel *cancel)
 {

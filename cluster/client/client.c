@@ -4,6 +4,7 @@
 #include "cluster/base/proto/delegation.h"
 #include "cluster/base/progress.h"
 #include "cluster/client/impl.h"
+#include "cluster/client/local_node.h"
 
 #define END_TURN_MS 500
 
@@ -56,6 +57,7 @@ void client_destroy(struct client *c)
     announce_finish(c);
     listen_finish(c);
     session_finish(c);
+    local_node_finish(c);
     reroute_finish(c);
     pool_finish(c);
     tls_ctx_destroy(c->tls);
@@ -157,7 +159,7 @@ static void make_room(struct client_call *call, const struct msg_txn *m)
 static void frame_txn(struct client *c, struct client_call *call)
 {
     bool leased = call->txn->leased && !call->txn->m.n_writes && client_level(c) >= LEVEL_6;
-    uint64_t term = leased && !call->anywhere ? listen_lease(call->group) : 0;
+    uint64_t term = leased && !call->anywhere && !call->local ? listen_lease(call->group) : 0;
     struct enc txn CLEANUP(enc_finish) = {0};
 
     if (!term && !call->txn->snapshot && !call->txn->turn.session) {
@@ -296,11 +298,14 @@ static int start(struct client *c, struct txn *t, uint64_t deadline_ns,
     call->delegates = delegation_is_used(&t->m);
     call->speculative = t->speculative && !t->m.n_writes;
     call_aim(c, call);
+    local_node_aim(c, call);
     buf_unref(TAKE(t->reply_buf));
     r = name_now(c, call);
     if (r < 0 && r != -ERR_BUSY)
         return r;
-    if (r == 0)
+    if (call->local)
+        local_node_send(c, call, deadline_ns, cancel);
+    else if (r == 0)
         call_send(c, call, deadline_ns, cancel);
     started_add(call);
     t->call = TAKE(call);
@@ -339,7 +344,7 @@ static void redirect_started(struct client *c, const struct client_call *answere
 {
     for (GList *l = started.head; l; l = l->next) {
         struct client_call *call = l->data;
-        if (call->owner != c || !call->frame.n || call->reply || call->anywhere ||
+        if (call->owner != c || !call->frame.n || call->reply || call->anywhere || call->local ||
             call->node == answered->node || leader_group(c, call) != answered->group)
             continue;
         pool_quit(c, call, false);
@@ -350,7 +355,8 @@ static void redirect_started(struct client *c, const struct client_call *answere
     }
 }
 
-/* 1: it must run again: a write needs another name (blank.c), or a scan has not come far enough. */
+/* 1: it must run again: a write needs another name (blank.c), a scan has not come far enough, or a local
+ * follower has failed. */
 static int finish_one(struct client *c, struct txn *t, uint64_t deadline_ns,
                       struct client_cancel *cancel)
 {
@@ -363,8 +369,12 @@ static int finish_one(struct client *c, struct txn *t, uint64_t deadline_ns,
         r = name_in_time(c, call, deadline_ns, cancel);
     if (!call->ever_sent)
         call_aim(c, call); /* time may have passed since it was made */
-    if (r == 0)
+    if (call->local) {
+        r = local_node_wait(c, call, deadline_ns, cancel);
+        t->bulk = r == 0;
+    } else if (r == 0) {
         r = run_and_release(c, call, deadline_ns, cancel);
+    }
     started_remove(call);
     if (r == 0 && call->seq && (call->sent_again || call->node != first_node))
         redirect_started(c, call, deadline_ns, cancel);

@@ -73,6 +73,7 @@ struct client_options {
     void *ctx;
     uint32_t near;                          /* a node on the same machine; 0: none */
     const struct client_listener *listener; /* it outlives the client; NULL: keeps nothing */
+    bool reads_locally; /* looks for nodes on this machine, for txn.bulk; unless read-from is set */
     bool
         polls; /* for small answers, before it sleeps (base/net/busy_poll.h): somebody waits for each */
 };
@@ -162,6 +163,7 @@ struct txn {
     bool speculative;         /* for a read: -ERR_BUSY in place of recalling a delegation */
     bool leased;              /* for a read: it may rely on the lease, to save a round trip */
     struct txn_turn turn;     /* for a read */
+    bool bulk;                /* for a read: a local follower may serve it; cleared if that fails */
     unsigned start_ms;        /* txn_start leaves the sending to txn_wait after so long; 0: 3 s */
     struct promise promise;   /* of all units that were read, and of all rows that were put */
     struct client_call *call; /* between start and wait */

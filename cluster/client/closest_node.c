@@ -70,6 +70,8 @@ bool closest_asks(const struct client *c, const struct client_call *call)
 {
     if (call->of_leader)
         return false;
+    if (call->local)
+        return true;
     return c->read_any || (call->kind == CALL_LARGE && c->options.near &&
                            c->nodes[call->node].id == c->options.near);
 }

@@ -11,6 +11,7 @@
 #include "cluster/base/conf.h"
 #include "cluster/client/conf.h"
 #include "cluster/client/impl.h"
+#include "cluster/client/local_node.h"
 
 /* "n2 127.0.0.1:7002" */
 static int add_node(struct client *c, const struct conf_entry *e, bool *ret_tcp, struct errmsg *msg)
@@ -52,6 +53,8 @@ static int load_read_from(struct client *c, const struct conf *conf, struct errm
 {
     const struct conf_entry *e = conf_next(conf, "read-from", NULL);
 
+    if (!e && c->options.reads_locally)
+        local_node_init(c);
     if (!e || strcmp(e->value, "leader") == 0)
         return 0;
     if (strcmp(e->value, "any") != 0)

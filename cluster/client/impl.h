@@ -13,6 +13,7 @@
  *   leader.c        which group has a shard, which nodes lead it and have replicas, as the nodes say
  *   leader_search.c a small read looks for the leader in place of a large write
  *   closest_node.c  which node is asked for a read, where any will do
+ *   local_node.c    a mount reads file data on its own machine (local_node.h)
  *   blank.c         a write that waits for long does not hold up the shard of its result
  *   snapshot_read.c         a snapshot's read of several shards
  *   cluster_time.c          the newest time that any group told
@@ -129,6 +130,7 @@ struct client {
     struct tls_ctx *tls; /* NULL: Unix sockets only */
     bool read_any;       /* reads may be asked of any node (closest_node.c) */
     unsigned first_node; /* of those; each client's own */
+    struct local_nodes *local; /* local_node.h; or NULL */
     /* Those of the conf, then members that others told of. Only added to: who reads n_nodes may
      * read so many ids and addresses. */
     struct client_node nodes[NODES_MAX];
@@ -192,6 +194,7 @@ struct client_call {
     bool searches;    /* the read of leader_search */
     bool timeout_is_answer;
     bool anywhere;  /* a read that is asked of the closest node; not any more if that fails */
+    bool local;     /* a read at a follower on this machine (local_node.h) */
     bool of_leader; /* nobody else can answer it */
     uint16_t shard; /* that decides which group it goes to; LOCATE_GROUP_0: group 0 itself */
     struct client_group *only;  /* not NULL: it goes to this one, wherever shards lie */
@@ -282,6 +285,9 @@ static inline void call_is_small(struct client_call *call)
 /* Sends once; failure only means that call_run has more to do. */
 void call_send(struct client *c, struct client_call *call, uint64_t deadline_ns,
                struct client_cancel *cancel);
+/* Waits for the answer to that, on call->conn, whatever it says. Errors as mux_recv. */
+NODISCARD int call_receive(struct client *c, struct client_call *call, uint64_t deadline_ns,
+                           struct client_cancel *cancel);
 /* Until answered with something final: 0 and call->reply, or -ERR_TIMEOUT, -ERR_CANCELED; then it
  * may be called again. */
 NODISCARD int call_run(struct client *c, struct client_call *call, uint64_t deadline_ns,
@@ -319,6 +325,8 @@ int leader_named(struct client *c, uint32_t id, unsigned node, uint64_t deadline
 void leader_doubt(struct client_group *g, uint32_t id); /* unknown, if it was this one */
 
 /* leader_search.c */
+/* Makes the call a small read of its shard, which any working replica can serve. */
+void encode_probe_read(struct client_call *search);
 /* If the call, which is on no connection, is a large write: waits until a node serves its shard, and
  * aims it there. The call's node is asked first. 0 also if none is found for some seconds. Errors as
  * call_run. */

@@ -12,7 +12,7 @@
 #define SEARCH_MS        10000  /* then the write is tried once, in case only the read is held up */
 
 /* The key is too short to be part of a file, so no delegation covers it. */
-static void encode_read(struct client_call *search)
+void encode_probe_read(struct client_call *search)
 {
     uint8_t key[3] = {0};
 
@@ -35,7 +35,7 @@ int leader_search(struct client *c, struct client_call *call, uint64_t deadline_
     search->group = call->group;
     search->node = call->node;
     search->failed = call->failed;
-    encode_read(search);
+    encode_probe_read(search);
     int r = call_run(c, search, deadline_first(deadline_ns, deadline_in(SEARCH_MS)), cancel);
 
     call->group = search->group;

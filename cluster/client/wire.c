@@ -9,6 +9,7 @@
 #include "cluster/base/clock.h"
 #include "cluster/base/net/detour.h"
 #include "cluster/base/level.h"
+#include "cluster/base/net/own_address.h"
 #include "cluster/base/net/resolve.h"
 #include "cluster/base/net/tcp_stall.h"
 #include "cluster/base/net/tcp_window.h"
@@ -245,6 +246,22 @@ static int look_up(const struct addr *addr, uint64_t deadline_ns, struct client_
     if (r < 0 && r != -ERR_TIMEOUT)
         return errmsg_set(msg, r, "look up %s: %s", addr->host, err_text(r));
     return resolve_result(l, msg, ret, ADDRS_MAX);
+}
+
+int wire_address_is_local(const char *address, uint64_t deadline_ns, struct client_cancel *cancel)
+{
+    struct addr_sock found[ADDRS_MAX] = {0};
+    struct addr addr;
+    char numeric[ADDR_TEXT_MAX];
+    int r = addr_parse(address, NULL, &addr);
+
+    if (r == 0)
+        r = look_up(&addr, deadline_ns, cancel, found, NULL);
+    if (r < 0)
+        return r;
+    addr_of_sockaddr(&found[0].any, found[0].len, &addr);
+    addr_format(&addr, numeric);
+    return addr.local || own_address(numeric);
 }
 
 static int connect_to(struct wire *w, const struct addr_sock *to, uint64_t deadline_ns,

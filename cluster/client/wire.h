@@ -78,6 +78,9 @@ void wire_busy_poll(struct wire *w, struct busy_poll *account);
 bool wire_ended(const struct wire *w);
 int wire_socket(const struct wire *w);    /* borrowed; not for reading or writing */
 bool wire_is_local(const struct wire *w); /* the peer is on this machine */
+/* The same without connecting: 1, 0, or an error if the name cannot be resolved in time. */
+NODISCARD int wire_address_is_local(const char *address, uint64_t deadline_ns,
+                                    struct client_cancel *cancel);
 /* Before it lies idle: gives back the memory of large frames. False: the peer has sent more than it
  * was asked for, the connection is out of step. */
 NODISCARD bool wire_rest(struct wire *w);

@@ -81,6 +81,9 @@ static int pipeline_end(struct pipeline *q, bool cancelable, int rc)
 
 /* --- reading ---------------------------------------------------------------------------------- */
 
+/* A smaller read gains less from a local follower than it loses by waiting for a read index. */
+#define BULK_READ_MIN KIB(256)
+
 struct reading {
     uint8_t *p;
     uint64_t off; /* of p[0] */
@@ -185,6 +188,7 @@ int data_read(struct volume *v, struct content c, void *p, size_t n, uint64_t of
         piece->n = piece_end(off, end, BLOCKS_PER_TXN) - off;
         off += piece->n;
         get_blocks(v, c, piece);
+        piece->t.bulk = n >= BULK_READ_MIN;
         rc = pipeline_start(&q, piece);
     }
     rc = pipeline_end(&q, true, rc);

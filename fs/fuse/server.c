@@ -81,6 +81,7 @@ static int start_client(struct server *s, struct errmsg *msg)
                                      .name = name,
                                      .on_session_lost = on_session_lost,
                                      .listener = cache_listener(d->cache),
+                                     .reads_locally = true,
                                      .polls = !s->options.sleeps};
     return client_create(&o, &d->client, msg);
 }
