@@ -154,6 +154,82 @@ static bool would_wait(struct volume *v, fs_ino ino)
     return vn && flush_would_wait(vn);
 }
 
+static void *stat_file(void *arg)
+{
+    struct writer *t = arg;
+    struct vnode *vn CLEANUP(vnode_put) = vnode_find(t->v, volume_file_ino(t->f));
+    __atomic_store_n(&t->done, vnode_flush(vn, FLUSH_STAT) == -EBUSY, __ATOMIC_SEQ_CST);
+    return NULL;
+}
+
+/* The test holds the flush slot, like a flush over a slow link. */
+TEST(stat_stops_waiting_for_a_flush_when_a_write_waits_for_room)
+{
+    struct pair w = pair_begin();
+    w.f = create_file(w.a.v, "f", O_RDWR);
+    struct writer upload = {.f = w.f}, ls = {.v = w.a.v, .f = w.f};
+    struct vnode *vn = vnode_find(w.a.v, volume_file_ino(w.f));
+    T_OK(vnode_claim(vn));
+    put(w.f, "text", 0);
+    assert_int_equal(pthread_create(&ls.thread, NULL, stat_file, &ls), 0);
+    assert_int_equal(pthread_create(&upload.thread, NULL, write_large, &upload), 0);
+    pthread_join(ls.thread, NULL);
+    assert_true(ls.done);
+    vnode_release(vn);
+    vnode_put(vn);
+    pthread_join(upload.thread, NULL);
+    pair_end(&w);
+}
+
+TEST(stat_after_the_last_write_of_a_large_file_is_final)
+{
+    struct pair w = pair_begin();
+    struct writer upload = {.f = create_file(w.a.v, "f", O_RDWR)};
+    const fs_ino ino = volume_file_ino(upload.f);
+    struct volume_attr before, after;
+    (void)write_large(&upload);
+    T_OK(volume_stat(w.a.v, ino, &before));
+    volume_file_close(upload.f);
+    T_OK(volume_stat(w.b.v, ino, &after));
+    assert_int_equal(before.size, after.size);
+    assert_int_equal(before.mtime_ns, after.mtime_ns);
+    assert_int_equal(before.ctime_ns, after.ctime_ns);
+    pair_end(&w);
+}
+
+/* While the first file is flushed, the other one is flushed too, and written again. */
+static void flush_and_write_others(void *arg)
+{
+    struct volume_file **f = arg;
+    for (unsigned i = 0; i < 2; i++) {
+        pthread_mutex_lock(&f[i]->vn->lock);
+        const bool is_first = f[i]->vn->claimed;
+        pthread_mutex_unlock(&f[i]->vn->lock);
+        if (!is_first) {
+            T_OK(volume_flush(f[i]));
+            put(f[i], "more", 4);
+        }
+    }
+}
+
+TEST(a_sync_of_all_files_does_not_wait_for_later_data)
+{
+    struct pair w = pair_begin();
+    struct volume_file *f[] = {create_file(w.a.v, "f", O_RDWR), create_file(w.a.v, "g", O_RDWR)};
+    pthread_mutex_lock(&w.a.v->lock);
+    w.a.v->data->flush_after_ns = 3600 * DIRTY_NS;
+    pthread_mutex_unlock(&w.a.v->lock);
+    put(f[0], "text", 0);
+    put(f[1], "text", 0);
+    fake_before_write_by(w.a.client, pthread_self(), flush_and_write_others, f);
+    T_OK(data_sync_all(w.a.v));
+    for (unsigned i = 0; i < 2; i++) {
+        assert_int_equal(attr_of(w.b.v, volume_file_ino(f[i])).size, 4);
+        volume_file_close(f[i]);
+    }
+    pair_end(&w);
+}
+
 TEST(files_that_cannot_be_flushed_tell_their_size_and_are_closed)
 {
     struct pair w = pair_begin();
@@ -405,6 +481,9 @@ T_MAIN(T(space_of_removed_files_is_free_all_the_same),
        T(what_is_flushed_already_waits_for_no_other_flush),
        T(removed_files_that_must_wait_do_not_hold_up_the_others),
        T(what_nobody_flushed_is_written_all_the_same),
+       T(stat_stops_waiting_for_a_flush_when_a_write_waits_for_room),
+       T(stat_after_the_last_write_of_a_large_file_is_final),
+       T(a_sync_of_all_files_does_not_wait_for_later_data),
        T(files_that_cannot_be_flushed_tell_their_size_and_are_closed),
        T(a_file_is_cut_though_what_lies_there_cannot_be_freed_yet),
        T(what_was_cut_off_but_not_freed_is_read_by_no_mount),
