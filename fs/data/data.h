@@ -41,6 +41,8 @@ struct vnode {
     bool claimed;           /* a thread has the flush slot */
     bool streams;           /* a flusher has it, and will take what fills the buffer meanwhile */
     unsigned claimants;     /* threads that wait for it */
+    unsigned blocked;       /* writes that wait for room in the buffers */
+    uint64_t refill_ns;     /* until when the writer that last waited is expected to wait again */
     bool known;             /* `last` holds something */
     struct inode last;      /* the newest state seen of the cluster's inode (no target) */
     struct buffer dirty, flushing;
@@ -57,6 +59,7 @@ struct vnode {
     uint64_t appended;   /* the file's data version after the last append here; 0: there was none */
     uint64_t shared_ns;  /* when it was seen that others change the file, too; 0: never */
     uint64_t drops;      /* flushes ended: what was read before may miss what they dropped */
+    _Atomic uint64_t flushed_ns; /* when the last successful vnode_flush took the buffer */
     uint64_t written_ns; /* wall time of the last buffered write; */
     uint64_t touched_ns; /* and of the last buffered touch */
     int error;           /* of the last failed flush; handle.c says who reports it */
@@ -323,6 +326,7 @@ enum flush_reason {
     FLUSH_RELEASE,        /* the last reference to an open file is gone */
     FLUSH_RELEASE_READER, /* the same of one that was open for reading */
     FLUSH_STAT,
+    FLUSH_TRY,          /* volume_try_flush */
     FLUSH_SYNC,         /* fsync of another file or of a directory, with write-back */
     FLUSH_TIMER,        /* a flusher thread */
     FLUSH_TIMER_CLOSED, /* the same, and nobody has the file open here */

@@ -71,6 +71,8 @@ void vnode_retire_if_lost(struct vnode *vn);
 /* Takes the flush slot, in turn. -EINTR; -EIO if the file is lost. */
 NODISCARD int vnode_claim(struct vnode *vn);
 NODISCARD int vnode_claim_until(struct vnode *vn, uint64_t until_ns); /* or -ETIMEDOUT */
+/* The same; -EBUSY as soon as a write waits for room. */
+NODISCARD int vnode_claim_for_stat(struct vnode *vn, uint64_t until_ns);
 /* 1: w has its result, so the slot was not taken. */
 NODISCARD int vnode_claim_for(struct vnode *vn, const struct write_waiter *w);
 void vnode_release(struct vnode *vn);

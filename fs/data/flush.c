@@ -448,6 +448,7 @@ static const struct {
     [FLUSH_RELEASE] = {SLOT_BOUNDED, COMPLETE_IF_WRITTEN},
     [FLUSH_RELEASE_READER] = {SLOT_BOUNDED, PARTIAL},
     [FLUSH_STAT] = {SLOT_BOUNDED, PARTIAL},
+    [FLUSH_TRY] = {SLOT_BOUNDED, PARTIAL},
     [FLUSH_SYNC] = {SLOT_WAIT, PARTIAL},
     [FLUSH_TIMER] = {SLOT_WAIT, PARTIAL},
     [FLUSH_TIMER_CLOSED] = {SLOT_WAIT, COMPLETE},
@@ -473,6 +474,7 @@ static int flush_claimed(struct vnode *vn, enum contents contents)
     int rc = vnode_await_recovery(vn); /* it cannot be interrupted here */
     if (vn->along && vn->along->session != session) /* it is to fail, the data is not */
         vn->along = NULL;
+    const uint64_t taken_ns = clock_mono_ns();
     if (take_dirty(vn, &drops)) {
         if (pin)
             pin->wrote = true;
@@ -482,6 +484,8 @@ static int flush_claimed(struct vnode *vn, enum contents contents)
         rc = flush_taken(vn, session, complete, contents == PARTIAL_URGENT, drops);
         volume_thread_session(0);
     }
+    if (rc == 0)
+        vn->flushed_ns = taken_ns;
     if (rc == 0 && complete && (contents == COMPLETE || !rollback_is_empty(vn)))
         rollback_discard(vn);
     (void)progress_count_in(outer);
@@ -505,7 +509,8 @@ int vnode_flush(struct vnode *vn, enum flush_reason reason)
     /* If the session has ended, this suspends the file, and the wait for that can be interrupted. */
     if (vn->v->recovers && slot == SLOT_WAIT)
         (void)volume_live_session(vn->v);
-    int rc = vnode_claim_until(vn, slot == SLOT_BOUNDED ? clock_mono_ns() + OUTAGE_NS : UINT64_MAX);
+    const uint64_t until = slot == SLOT_BOUNDED ? clock_mono_ns() + OUTAGE_NS : UINT64_MAX;
+    int rc = reason == FLUSH_STAT ? vnode_claim_for_stat(vn, until) : vnode_claim_until(vn, until);
     if (rc)
         return rc;
     rc = flush_claimed(vn, policies[reason].contents);
@@ -599,13 +604,17 @@ int data_sync(struct volume *v)
     return volume_has_log(v) ? data_sync_all(v) : 0;
 }
 
+/* Files that others have flushed meanwhile are skipped, or each upload would add a buffer of later data to the wait. */
 int data_sync_all(struct volume *v)
 {
+    const uint64_t began_ns = clock_mono_ns();
     int rc = 0;
     GPtrArray *all = vnodes_all(v);
-    for (guint i = 0; i < all->len && rc != -EINTR; i++)
-        if (inode_has_buffers(v, ((struct vnode *)all->pdata[i])->ino))
-            rc = vnode_flush(all->pdata[i], FLUSH_SYNC);
+    for (guint i = 0; i < all->len && rc != -EINTR; i++) {
+        struct vnode *vn = all->pdata[i];
+        if (vn->flushed_ns <= began_ns && inode_has_buffers(v, vn->ino))
+            rc = vnode_flush(vn, FLUSH_SYNC);
+    }
     g_ptr_array_free(all, TRUE);
     return rc == -EINTR ? rc : volume_sync(v);
 }

@@ -177,21 +177,27 @@ static bool has_result(const struct vnode *vn, const struct write_waiter *w)
     return w && !w->pending && !vn->rollback.saved.holder && vn->rollback.state != ROLLBACK_RECOVERING;
 }
 
-static int claim(struct vnode *vn, uint64_t until_ns, const struct write_waiter *w)
+/* With vnode.lock held. Whether the thread needs the flush slot no more. */
+static bool gives_up(const struct vnode *vn, const struct write_waiter *w, bool for_stat)
+{
+    return for_stat ? vn->blocked > 0 : has_result(vn, w);
+}
+
+static int claim(struct vnode *vn, uint64_t until_ns, const struct write_waiter *w, bool for_stat)
 {
     int rc = 0;
     bool waited = false;
     pthread_mutex_lock(&vn->lock);
     /* A thread that comes later waits, too, or one that flushes without a pause would keep all others
      * out. */
-    while (rc == 0 && !has_result(vn, w) &&
+    while (rc == 0 && !gives_up(vn, w, for_stat) &&
            (vn->claimed || vn->suspended || (vn->claimants > 0 && !waited))) {
         vn->claimants++;
         rc = clock_mono_ns() < until_ns ? vnode_wait(vn) : -ETIMEDOUT;
         vn->claimants--;
         waited = true;
     }
-    if (has_result(vn, w)) {
+    if (gives_up(vn, w, for_stat)) {
         rc = 1;
         if (!vn->claimed) /* the next thread may be waiting for this one's turn to end */
             pthread_cond_signal(&vn->changed);
@@ -209,12 +215,25 @@ static int claim(struct vnode *vn, uint64_t until_ns, const struct write_waiter 
 
 int vnode_claim_until(struct vnode *vn, uint64_t until_ns)
 {
-    return claim(vn, until_ns, NULL);
+    return claim(vn, until_ns, NULL, false);
+}
+
+/* stat(2) flushes so that the times which it shows are final. Those of a file with a blocked write cannot be. A flush
+ * cannot be abandoned, so a writer that has just got room is given a moment to use it up. */
+int vnode_claim_for_stat(struct vnode *vn, uint64_t until_ns)
+{
+    pthread_mutex_lock(&vn->lock);
+    const uint64_t refill_ns = vn->refill_ns;
+    while (!vn->blocked && clock_mono_ns() < refill_ns)
+        (void)cond_wait_until(&vn->changed, &vn->lock, refill_ns);
+    pthread_mutex_unlock(&vn->lock);
+    int rc = claim(vn, until_ns, NULL, true);
+    return rc > 0 ? -EBUSY : rc;
 }
 
 int vnode_claim_for(struct vnode *vn, const struct write_waiter *w)
 {
-    return claim(vn, UINT64_MAX, w);
+    return claim(vn, UINT64_MAX, w, false);
 }
 
 int vnode_claim(struct vnode *vn)
@@ -227,7 +246,7 @@ void vnode_release(struct vnode *vn)
     pthread_mutex_lock(&vn->lock);
     vn->claimed = false;
     vnode_save(vn);
-    if (vn->streams) /* some wait for room, not for the slot */
+    if (vn->streams || clock_mono_ns() < vn->refill_ns) /* not all wait for the slot */
         pthread_cond_broadcast(&vn->changed);
     else
         pthread_cond_signal(&vn->changed);

@@ -4,6 +4,10 @@
 
 #include "cluster/base/clock.h"
 
+/* vnode.refill_ns is a share of the writer's last wait, so that a fast cluster hardly delays a stat(2) by it. */
+#define REFILL_SHARE  4
+#define REFILL_MAX_NS UINT64_C(250000000)
+
 /* Whether n more bytes are beyond the file's limit. */
 static bool is_full(struct vnode *vn, size_t n)
 {
@@ -28,13 +32,34 @@ static bool is_crowded(const struct vnode *vn, size_t n)
 /* Room for n more bytes: at a limit the writer flushes its own file, if no flusher is at it. Others it
  * leaves to the flushers, for their groups may be out of reach; if these have none left, they are at
  * it. */
-static int make_room(struct vnode *vn, size_t n)
+static int await_room(struct vnode *vn, size_t n)
 {
     while (is_full(vn, n) && flusher_will_drain(vn))
         ;
     int rc = is_full(vn, n) || is_crowded(vn, n) ? vnode_flush(vn, FLUSH_MEMORY) : 0;
     for (unsigned tries = 0; rc == 0 && is_crowded(vn, n) && flushers_hurry(vn->v); tries++)
         rc = volume_backoff(tries);
+    return rc;
+}
+
+/* Meanwhile stat(2) does not wait for this file: see vnode_claim_for_stat. */
+static int make_room(struct vnode *vn, size_t n)
+{
+    if (!is_full(vn, n) && !is_crowded(vn, n))
+        return 0;
+    const uint64_t began_ns = clock_mono_ns();
+    pthread_mutex_lock(&vn->lock);
+    vn->blocked++;
+    pthread_cond_broadcast(&vn->changed);
+    pthread_mutex_unlock(&vn->lock);
+
+    const int rc = await_room(vn, n);
+
+    const uint64_t now = clock_mono_ns();
+    pthread_mutex_lock(&vn->lock);
+    vn->blocked--;
+    vn->refill_ns = now + MIN((now - began_ns) / REFILL_SHARE, REFILL_MAX_NS);
+    pthread_mutex_unlock(&vn->lock);
     return rc;
 }
 

@@ -158,7 +158,7 @@ int volume_flush(struct volume_file *f)
 
 bool volume_try_flush(struct volume_file *f)
 {
-    (void)!vnode_flush(f->vn, FLUSH_STAT); /* the handles report a failure */
+    (void)!vnode_flush(f->vn, FLUSH_TRY); /* the handles report a failure */
     return !inode_has_buffers(f->vn->v, f->vn->ino);
 }
 
