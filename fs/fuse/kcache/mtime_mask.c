@@ -174,8 +174,8 @@ static bool may_mask(const struct inode_entry *e, const struct volume_attr *a)
         return false;
     const struct mtime_mask *m = &e->open->mask;
     return m->written && !m->forbidden && !m->expired && has_current_pages(e->open, a) &&
-           m->replies < REPLIES_PER_PAGE * cached_pages(e, a) &&
-           !e->attr.invalidating && clock_mono_ns() >= e->attr.until_ns;
+           m->replies < REPLIES_PER_PAGE * cached_pages(e, a) && !e->attr.invalidating &&
+           clock_mono_ns() >= e->attr.until_ns;
 }
 
 /* With too small a size in the kernel, a mapping of what stat(2) has shown would give SIGBUS. */

@@ -268,7 +268,6 @@ T_MAIN(T(an_untested_kernel_gets_the_true_mtime), T(a_read_gets_the_old_mtime),
        T(a_hole_in_the_last_page_drops_the_pages),
        T(each_write_allows_four_replies_for_each_fetched_page),
        T(two_seconds_after_a_write_only_one_reply_is_allowed_for_four_pages),
-       T(a_mask_ends_early_only_once_a_minute),
-       T(the_reply_after_an_early_end_has_a_timeout),
+       T(a_mask_ends_early_only_once_a_minute), T(the_reply_after_an_early_end_has_a_timeout),
        T(it_has_none_if_the_kernel_may_have_an_old_mode),
        T(replies_before_a_masked_one_earn_no_timeout))
