@@ -8,8 +8,9 @@
 #define MISS_CREDIT       1
 #define SMALL_MISS_CREDIT 16 /* for inodes and extended attributes */
 #define HIT_CREDIT        3
-#define FIRST_LISTINGS    16 /* in the first round of a new volume */
-#define WALK_LISTINGS     32 /* in a round that hits on inodes have paid for */
+#define FIRST_LISTINGS    16                  /* in the first round of a new volume */
+#define WALK_LISTINGS     32                  /* in a round that hits on inodes have paid for */
+#define CHANGING_NS       UINT64_C(500000000) /* less than a lease */
 
 struct prefetcher *prefetcher_create(bool for_mount)
 {
@@ -96,6 +97,15 @@ static void record_use(struct use_history *history, struct inode_history *h, con
         use_history_get(history, h->dir)->items[use->kind].entered = history->clock;
 }
 
+/* Records the miss of an inode. One that is missed again so soon is being changed by other mounts, which is no sign of
+ * a walk. A round would not cache it, and would take promises on its neighbours that those mounts must recall. */
+static bool keeps_changing(struct inode_history *h, uint64_t now_ns)
+{
+    const bool again = now_ns < h->missed_ns + CHANGING_NS;
+    h->missed_ns = now_ns;
+    return again;
+}
+
 static void announce(struct volume *v, struct use use)
 {
     struct prefetcher *p = v->prefetcher;
@@ -116,7 +126,8 @@ static void announce(struct volume *v, struct use use)
              use.kind == ITEM_INODE || use.kind == ITEM_XATTRS ? SMALL_MISS_CREDIT : MISS_CREDIT);
     else if (h->items[use.kind].tries)
         earn_for_hit(p, use.kind);
-    const bool planned = missed && fetch_round_plan(&r, &item);
+    const bool changes = missed && use.kind == ITEM_INODE && keeps_changing(h, r.now_ns);
+    const bool planned = missed && !changes && fetch_round_plan(&r, &item);
     record_use(&p->history, h, &use);
     pthread_mutex_unlock(&p->lock);
     if (!planned)

@@ -26,9 +26,10 @@ struct inode_history {
     fs_ino dir;    /* in which it was looked up last; 0: unknown */
     uint64_t hash; /* of that name */
     uint64_t tried_ns;
-    uint8_t refusals; /* successive rounds for this directory's listing that did not extend it */
-    bool has_lookup;  /* of a name in this directory */
-    bool is_walked;   /* the directory was listed, or two of its names were looked up */
+    uint64_t missed_ns; /* when a lookup last found its inode invalid */
+    uint8_t refusals;   /* successive rounds for this directory's listing that did not extend it */
+    bool has_lookup;    /* of a name in this directory */
+    bool is_walked;     /* the directory was listed, or two of its names were looked up */
     struct item_history items[ITEM_KINDS];
 };
 

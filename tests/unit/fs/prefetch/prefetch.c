@@ -89,6 +89,33 @@ TEST(a_backup_of_a_snapshot_rarely_waits)
     pair_end(&p);
 }
 
+/* b changes all directories in the tree's top, and a looks them up. Whether the first lookup has fetched others. */
+static bool prefetches_after_changes(const struct pair *p)
+{
+    static unsigned files;
+    fs_ino dirs[FANOUT];
+    bool prefetches = false;
+    struct inode n;
+    for (unsigned i = 0; i < FANOUT; i++) {
+        dirs[i] = find(p->b.v, p->ino, numbered(i));
+        make_file(p->b.v, dirs[i], numbered(FANOUT + files++));
+    }
+    find(p->a.v, p->ino, numbered(0));
+    for (unsigned i = 1; i < FANOUT; i++)
+        prefetches |= cache_inode(p->a.cache, clock_boot_ns(), dirs[i], NULL, &n) == CACHED_VALID;
+    for (unsigned i = 1; i < FANOUT; i++)
+        find(p->a.v, p->ino, numbered(i));
+    return prefetches;
+}
+
+TEST(a_directory_that_others_keep_changing_is_read_alone)
+{
+    struct pair p = cold_tree(WRITEBACK_NONE);
+    walk(p.a.v, p.ino, 0);
+    T_EVENTUALLY(!prefetches_after_changes(&p) && !prefetches_after_changes(&p));
+    pair_end(&p);
+}
+
 TEST(a_walk_after_an_election_is_prefetched_again)
 {
     struct pair p = cold_tree(WRITEBACK_NONE);
@@ -262,7 +289,8 @@ TEST(the_group_of_a_miss_rests_briefly_if_any_of_its_requests_is_late)
     pair_end(&p);
 }
 
-T_MAIN(T(a_listing_that_cannot_be_cached_is_not_fetched_at_every_lookup),
+T_MAIN(T(a_directory_that_others_keep_changing_is_read_alone),
+       T(a_listing_that_cannot_be_cached_is_not_fetched_at_every_lookup),
        T(the_group_of_a_miss_rests_briefly_if_any_of_its_requests_is_late),
        T(du_rarely_waits_and_fetches_no_contents),
        T(a_backup_rarely_waits_with_or_without_writeback), T(a_backup_of_a_snapshot_rarely_waits),
