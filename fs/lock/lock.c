@@ -368,7 +368,8 @@ static int set_once(struct change_request *r)
     if (lock_delegation_pays(vn, l, want->session) && !r->unlock)
         return lock_delegation_take(vn, l, want->session);
     waiters_remove(&l->waiters, r->ticket);
-    return locks_write(vn->v, vn->ino, l, want->session, NULL);
+    return r->unlock ? locks_write(vn->v, vn->ino, l, want->session, NULL)
+                     : locks_grant(vn->v, vn->ino, l, want->session);
 }
 
 /* A waiter that was struck takes a new ticket, because other mounts remember the old one as overdue. */

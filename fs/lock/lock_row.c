@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "fs/lock/lock_row.h"
 
+#include "cluster/base/clock.h"
 #include "fs/core/turn.h"
 
 /* A row and its copy in a wake key stay below what a full disk accepts. */
@@ -71,23 +72,42 @@ static void update_wake_keys(struct txn *t, fs_ino ino, const struct locks *l, s
 
 /* An empty row is kept until the inode is reclaimed. Otherwise it would have version 0 again, and an abandoned request
  * could pass its compare. */
+static int write_row(struct volume *v, struct txn *t, fs_ino ino, struct locks *l, uint64_t session)
+{
+    struct enc e CLEANUP(enc_finish) = {0};
+    const struct bytes key = KEY(key_lock(ino));
+    txn_version(t, key, l->version);
+    const unsigned exists = txn_exists(t, KEY(key_inode(ino)));
+    waiters_mark_due(&l->waiters, l->list);
+    ranges_encode(l->list, &e);
+    waiters_encode(&l->waiters, &e);
+    txn_renew(t, key, enc_view(&e));
+    update_wake_keys(t, ino, l, enc_view(&e));
+    const int rc = volume_run_under(v, t, session);
+    return rc > 0 && t->reply.failed == exists ? -ESTALE : rc;
+}
+
 int locks_write(struct volume *v, fs_ino ino, struct locks *l, uint64_t session,
                 struct promise *ret_promise)
 {
     struct txn t CLEANUP(txn_finish) = {0};
-    struct enc e CLEANUP(enc_finish) = {0};
-    const struct bytes key = KEY(key_lock(ino));
-    txn_version(&t, key, l->version);
-    const unsigned exists = txn_exists(&t, KEY(key_inode(ino)));
-    waiters_mark_due(&l->waiters, l->list);
-    ranges_encode(l->list, &e);
-    waiters_encode(&l->waiters, &e);
-    txn_renew(&t, key, enc_view(&e));
-    update_wake_keys(&t, ino, l, enc_view(&e));
-    const int rc = volume_run_under(v, &t, session);
+    const int rc = write_row(v, &t, ino, l, session);
     if (rc == 0 && ret_promise)
         *ret_promise = t.promise;
-    return rc > 0 && t.reply.failed == exists ? -ESTALE : rc;
+    return rc;
+}
+
+int locks_grant(struct volume *v, fs_ino ino, struct locks *l, uint64_t session)
+{
+    struct txn t CLEANUP(txn_finish) = {0};
+    const struct cache_ask ask = cache_ask_inode(v->cache, ino);
+    struct inode n;
+    if (cache_inode(v->cache, clock_boot_ns(), ino, NULL, &n) != CACHED_VALID)
+        txn_get(&t, KEY(key_inode(ino)));
+    const int rc = write_row(v, &t, ino, l, session);
+    if (rc == 0 && t.reply.n_reads == 1 && inode_decode(ino, t.reply.reads[0].value, &n) == 0)
+        cache_offer_inode(v->cache, ask, t.promise, clock_boot_ns(), &n);
+    return rc;
 }
 
 /* 1: the version differs, and t has the value; 0: not within this time. */

@@ -27,6 +27,8 @@ NODISCARD int locks_read_in_turn(struct volume *v, fs_ino ino, struct locks *ret
  * which may end during a wait, so it is never written under the next one. ret_promise may be NULL. */
 NODISCARD int locks_write(struct volume *v, fs_ino ino, struct locks *l, uint64_t session,
                           struct promise *ret_promise);
+/* The same for a new lock. Its holder needs the inode next, so the transaction also fetches that into the cache. */
+NODISCARD int locks_grant(struct volume *v, fs_ino ino, struct locks *l, uint64_t session);
 
 /* 1: the row's version differs; 0: not within this time. */
 NODISCARD int locks_await_change(struct volume *v, fs_ino ino, uint64_t version, unsigned ms);

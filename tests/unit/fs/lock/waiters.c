@@ -267,6 +267,18 @@ TEST(a_mount_alone_reads_and_writes_once_and_gives_up_no_turn)
     end();
 }
 
+TEST(the_grant_brings_the_inode_that_the_last_holder_has_changed)
+{
+    begin(F_WRLCK);
+    put(w.f, "new", 0);
+    release();
+    const unsigned before = fake_reads(w.b.client);
+    T_OK(lock(&w.b, 1, F_WRLCK, true));
+    assert_int_equal(attr_of(w.b.v, w.ino).size, 3);
+    assert_int_equal(fake_reads(w.b.client) - before, 1);
+    end();
+}
+
 TEST(no_delegation_is_taken_while_a_waiter_is_listed)
 {
     begin(F_WRLCK);
@@ -492,6 +504,7 @@ T_MAIN(T(a_waiter_is_due_unless_a_holder_or_an_earlier_due_waiter_conflicts),
        T(requests_that_do_not_wait_pass_a_due_waiter),
        T(more_readers_than_a_row_lists_are_all_served),
        T(a_mount_alone_reads_and_writes_once_and_gives_up_no_turn),
+       T(the_grant_brings_the_inode_that_the_last_holder_has_changed),
        T(no_delegation_is_taken_while_a_waiter_is_listed), T(below_level_9_no_waiter_is_listed),
        T(a_mount_that_has_not_heard_of_level_9_wakes_waiters),
        T(an_interrupted_lock_request_is_withdrawn),
