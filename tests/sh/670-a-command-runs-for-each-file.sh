@@ -79,14 +79,14 @@ printf 'input: /one\neach: file\nmap: cp "$1" "${2%%.*}.png"\n' | job_fails_with
 printf 'input: /one\neach: file\nmap: cp "$1" "$2"\nthen:\nmap: cat\n' | job_fails_with early 'only the last stage'
 expect_fail "$bin/mr/local/raftfs-run" -m mnt -o missing/out copy.job -- 'with -o'
 
-say "a warning needs all items to be skipped or without output, not only those of one task"
+say "it counts whether all items are skipped or without output, not only those of one task"
 warns() { # NAME COMMAND WARNING
     printf 'input: /one /two\neach: file\nskip-bad: 5\nmap: %s\n' "$2" | job_run "$1"
     "$bin/mr/local/raftfs-run" -m mnt "$1.job" >/dev/null 2>messages || fail "$(cat messages)"
     same "$(sed -n 's/^warning *\(.*\) (.*/\1/p' "mnt/jobs/$1/status")" "$3" "the warning of $1"
     same "$(sed -n 's/^raftfs-run: warning: \(.*\) (.*/\1/p' messages)" "$3" "that of $1 in raftfs-run"
 }
-warns all-bad 'gzip --bogus "$1"' 'every item failed and was skipped'
+printf 'input: /one /two\neach: file\nskip-bad: 5\nmap: gzip --bogus "$1"\n' | job_fails_with all-bad 'every item failed'
 grep -q bogus mnt/jobs/all-bad/tasks/*/*/stderr || fail "the whole message is missing"
 warns in-place 'gzip "$1"' 'no item has any output'
 warns one-bad 'grep 2 "$1"' ''

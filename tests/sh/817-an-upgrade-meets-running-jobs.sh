@@ -22,6 +22,21 @@ stop() {
 }
 csv=$(printf 'format: csv\nheader: yes')
 
+# The item b fails until the upgrade. Each item has a task of its own.
+begin_items() {
+    await_key mnt 'each: line'
+    printf 'a\nb\n' >mnt/items
+    set -- 'input: /items' 'each: line' 'skip-bad: 1' "map: if [ -e $T/$release.go ]; then echo new-\$1; else [ \$1 = a ] && echo a; fi"
+    submit ended "$@" && gives ended 'a '
+    submit items "$@" 'mode: keep' && gives items 'a '
+    wait_for 120 test ! -e mnt/jobs/ended/.work-1 || fail "the job is not cleaned up"
+}
+resume_items() {
+    wait_for 120 sh -c 'echo resume >mnt/jobs/items/ctl' || fail "$(cat mnt/jobs/last-error)"
+    gives items 'a new-b '
+    ! echo resume 2>/dev/null >mnt/jobs/ended/ctl && grep -q 'earlier release' mnt/jobs/last-error || fail "a job without saved work"
+}
+
 for release in 8a6a4542 5368616e 6b41d847; do
     say "from $release"
     need_release $release
@@ -38,6 +53,7 @@ for release in 8a6a4542 5368616e 6b41d847; do
     submit header 'input: /in/b' "$csv" "$held echo \$MR_HEADER; cat" then: "$csv" 'map: cut -d, -f2'
     [ $release != 8a6a4542 ] ||
         submit lines 'input: /lines' "$held cat" then: 'sep: ;' 'where: 2=>5' 'map: @select 1 2' then: 'reduce: @top 1'
+    [ $release != 6b41d847 ] || begin_items
     wait_for 120 grep -q '^state *running' mnt/jobs/header/status || fail "the job does not start"
     stop
 
@@ -47,5 +63,6 @@ for release in 8a6a4542 5368616e 6b41d847; do
     [ $release != 8a6a4542 ] || gives lines 'Rome;>5=2 '
     printf 'price,id\n20,2\n' >mnt/new && mv mnt/new mnt/in/a || fail "a new file"
     gives kept '1 2 '
+    [ $release != 6b41d847 ] || resume_items
     stop
 done
