@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # No cluster, and no files but raftfs-task's own and control groups.
 mr_base_lib = static_library('mr_base',
-  'base/binary.c', 'base/remove_tree.c', 'base/walk_files.c',
+  'base/binary.c', 'base/journal.c', 'base/remove_tree.c', 'base/walk_files.c',
   'base/cgroup.c', 'base/compression.c', 'base/escape.c', 'base/format.c', 'base/literals.c',
   'base/lookalike.c', 'base/remarks.c', 'spec/spec_rows.c', 'spec/spec_spelling.c',
   'base/iso_time.c', 'spec/spec_null.c', 'spec/spec_stage.c',
@@ -58,6 +58,7 @@ mr_task_dep = declare_dependency(
 native_include = include_directories('include')
 raftfs_task = executable('raftfs-task',
   'task/io/item_file.c', 'task/io/spool.c', 'task/process/items.c', 'task/process/item_output.c', 'task/process/run_dir.c',
+  'task/process/item_journal.c',
   'task/io/in_files.c', 'task/process/file_command.c',
   'task/process/printed_header.c', 'task/process/piped_header.c', 'task/process/copied_rows.c',
   'task/io/map_table.c', 'task/task_check.c',
@@ -76,7 +77,8 @@ import('pkgconfig').generate(name: 'raftfs', filebase: 'raftfs', description: 'f
 
 mr_lib = static_library('mr',
   'after.c', 'destination.c', 'glob.c', 'input_listing.c', 'schema.c', 'side_inputs.c', 'state.c', 'work_dir.c',
-  'own_snapshot.c',
+  'own_snapshot.c', 'resume.c', 'jobs/resume_ctl.c', 'service/journal_rows.c', 'service/coord/inherit.c',
+  'service/worker/journal_load.c', 'service/worker/journal_store.c',
   'job_acl.c', 'location.c', 'parallel.c', 'preview.c',
   'jobs/earlier_runs.c', 'jobs/jobs.c', 'jobs/jobs_dirs.c', 'jobs/jobs_file.c', 'jobs/overview.c',
   'jobs/prune.c', 'jobs/submit.c', 'jobs/submit_check.c', 'jobs/submit_write.c', 'jobs/text.c',

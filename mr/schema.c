@@ -125,7 +125,8 @@ static void job(struct walk *w, void *record)
     CODE(w, &j->state);
     flag(w, &j->unprivileged);
     flag(w, &j->exact_tables);
-    zeros(w, 4);
+    flag(w, &j->resumed);
+    zeros(w, 3);
     u64(w, &j->epoch);
     u64(w, &j->coordinator);
     u64(w, &j->submitted_ns);
@@ -531,15 +532,30 @@ static uint8_t extra_kind(enum task_kind kind)
     return kind == TASK_MAP ? 'M' : 'R';
 }
 
-struct bytes key_extra(struct arena *a, uint16_t shards, struct bytes name, uint64_t epoch,
-                       enum task_kind kind, uint32_t task, uint32_t attempt, uint32_t n)
+static struct bytes piece_key(struct arena *a, struct bytes k, uint32_t attempt, uint32_t n)
 {
-    struct bytes k = run_key(a, shards, 's', name, epoch, extra_kind(kind), task, 14);
     uint8_t *p = arena_alloc(a, k.n + 8);
     memcpy(p, k.p, k.n);
     put_be32(p + k.n, attempt);
     put_be32(p + k.n + 4, n);
     return bytes_of(p, k.n + 8);
+}
+
+struct bytes key_extra(struct arena *a, uint16_t shards, struct bytes name, uint64_t epoch,
+                       enum task_kind kind, uint32_t task, uint32_t attempt, uint32_t n)
+{
+    return piece_key(a, run_key(a, shards, 's', name, epoch, extra_kind(kind), task, 14), attempt, n);
+}
+
+struct bytes key_journal(struct arena *a, uint16_t shards, struct bytes name, uint64_t epoch,
+                         uint32_t task, uint32_t generation, uint32_t n)
+{
+    return piece_key(a, run_key(a, shards, 's', name, epoch, 'I', task, 14), generation, n);
+}
+
+struct bytes key_own_output(struct arena *a, uint16_t shards, struct bytes name, uint64_t epoch)
+{
+    return run_key(a, shards, 's', name, epoch, 'd', 0, 14);
 }
 
 void key_extra_range(struct arena *a, uint16_t shards, struct bytes name, uint64_t epoch,

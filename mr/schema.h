@@ -26,6 +26,9 @@
  *     's' name 0 epoch(be64) 'M' or 'R' task(be32) attempt(be32) n(be32)
  *                                  files that an attempt has left in $MR_OUT, as splits (level 5):
  *                                  their names there, and their inodes in the work directory
+ *     's' name 0 epoch(be64) 'I' task(be32) generation(be32) n(be32)
+ *                                  a piece of a journal of items (level 9, mr/service/journal_rows.h)
+ *     's' name 0 epoch(be64) 'd' 0(be32)       two u64: the job's results at `output` (level 9, mr/resume.h)
  *     't' name 0 epoch(be64) kind task(be32)   task_record;  kind is 'm' or 'r'
  *
  * Values: little-endian, without padding, in the order of the structs below; text and lists carry a
@@ -88,6 +91,7 @@ struct job_record {
     enum job_state state;
     bool unprivileged; /* level 7: root has submitted it, but without its capabilities */
     bool exact_tables; /* submitted at level 7 or later; otherwise see spec_use_legacy_tables */
+    bool resumed; /* level 9 (mr/resume.h); an incremental job clears it at the end of the update */
     uint64_t epoch; /* the run's number: 1, 2, ..., and the stage of the job (mr/stage.h) */
     uint64_t coordinator;
     uint64_t submitted_ns, started_ns, ended_ns;
@@ -126,7 +130,8 @@ enum attempt_state {
     ATTEMPT_WON,
     ATTEMPT_FAILED,
     ATTEMPT_LOST,
-    ATTEMPT_KILLED
+    ATTEMPT_KILLED,
+    ATTEMPT_DEFERRED /* level 9: it leaves its failed items to another node; this is no failure of the task */
 };
 
 struct attempt_record {
@@ -261,7 +266,10 @@ struct bytes key_extra(struct arena *a, uint16_t shards, struct bytes name, uint
 /* All of these of the run's tasks of one kind. */
 void key_extra_range(struct arena *a, uint16_t shards, struct bytes name, uint64_t epoch,
                      enum task_kind kind, struct bytes *ret_lo, struct bytes *ret_hi);
-/* The task and the attempt in a key of that range. */
+struct bytes key_journal(struct arena *a, uint16_t shards, struct bytes name, uint64_t epoch,
+                         uint32_t task, uint32_t generation, uint32_t n);
+struct bytes key_own_output(struct arena *a, uint16_t shards, struct bytes name, uint64_t epoch);
+/* The task and the attempt in a key_extra, or the task and the generation in a key_journal. */
 void key_extra_of(struct bytes key, uint32_t *ret_task, uint32_t *ret_attempt);
 /* table 't' or 's': all keys of a job. */
 void key_runs_range(struct arena *a, uint16_t shards, char table, struct bytes name,

@@ -148,16 +148,22 @@ int state_put_job(struct state *s, struct bytes name, const struct job_record *j
     return state_replace(s, key_job(&a, s->shards, name), version, enc_view(&e));
 }
 
+int state_delete_rows(struct state *s, struct bytes name, char table, uint64_t version)
+{
+    struct arena a CLEANUP(arena_finish) = {0};
+    struct bytes lo, hi;
+    key_runs_range(&a, s->shards, table, name, &lo, &hi);
+    return delete_range(s, lo, hi, key_job(&a, s->shards, name), version);
+}
+
 int state_delete_job(struct state *s, struct bytes name, uint64_t version)
 {
     struct arena a CLEANUP(arena_finish) = {0};
     struct txn t CLEANUP(txn_finish) = {0};
-    struct bytes key = key_job(&a, s->shards, name), lo, hi;
+    struct bytes key = key_job(&a, s->shards, name);
     int rc = 0;
-    for (const char *table = "st"; *table && rc == 0; table++) {
-        key_runs_range(&a, s->shards, *table, name, &lo, &hi);
-        rc = delete_range(s, lo, hi, key, version);
-    }
+    for (const char *table = "st"; *table && rc == 0; table++)
+        rc = state_delete_rows(s, name, *table, version);
     txn_version(&t, key, version);
     txn_delete(&t, key);
     return rc < 0 ? rc : state_run(s, &t);

@@ -42,6 +42,8 @@ NODISCARD int state_job(struct state *s, struct arena *a, struct bytes name, str
                         uint64_t *ret_version);
 NODISCARD int state_put_job(struct state *s, struct bytes name, const struct job_record *j,
                             uint64_t version);
+/* Deletes the job's rows of the table 's' or 't', while its record has `version`. */
+NODISCARD int state_delete_rows(struct state *s, struct bytes name, char table, uint64_t version);
 /* Deletes the job's rows in its shard, the record last, while that has `version`. */
 NODISCARD int state_delete_job(struct state *s, struct bytes name, uint64_t version);
 

@@ -92,8 +92,10 @@ bool remarks_stands(const struct remarks *r, unsigned i)
 
 const char *remarks_find_doubt(const struct remarks *r)
 {
-    for (unsigned i = 0; i < r->n; i++)
-        if (remark_at(r, i).kind == REMARK_DOUBT && remarks_stands(r, i))
-            return (const char *)remark_at(r, i).text.p;
+    for (unsigned i = 0; i < r->n; i++) {
+        const struct remark x = remark_at(r, i);
+        if (fails_stage(&x) && remarks_stands(r, i))
+            return (const char *)x.text.p;
+    }
     return NULL;
 }

@@ -2,7 +2,8 @@
 /*
  * stage_warnings.h - warnings about all items of a stage, of which a task sees only some.
  *
- * Like a doubt, such a warning stands only if no map clears its topic. It never fails the stage.
+ * Like a doubt, such a warning stands only if no map clears its topic. Only TOPIC_ALL_SKIPPED
+ * fails the stage. It is sent as a warning, because earlier releases have stored it as one.
  */
 #pragma once
 
@@ -11,6 +12,12 @@
 #define TOPIC_ALL         "all-"
 #define TOPIC_ALL_SKIPPED TOPIC_ALL "skipped"
 #define TOPIC_ALL_SILENT  TOPIC_ALL "silent"
+
+static inline UNUSED bool fails_stage(const struct remark *x)
+{
+    return x->kind == REMARK_DOUBT ||
+           (x->kind == REMARK_WARNING && bytes_eq(x->topic, bytes_str(TOPIC_ALL_SKIPPED)));
+}
 
 static inline UNUSED bool is_stage_warning(const struct remark *x)
 {

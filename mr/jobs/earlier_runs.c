@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>
+#include "mr/resume.h"
 #include "mr/stage.h"
 
 #define CLEAN_TRIES    5
@@ -113,6 +114,9 @@ int earlier_runs_keep(struct submit *s, const struct job_record *old)
         no = keep_texts(s, old);
     if (no == 0 && there && attr.ino == old->dir)
         no = move_to_history(s, old);
+    else if (no == 0 &&
+             resume_has_work(&s->st, old)) /* It was moved or removed with its saved work. */
+        clean_old(s, old);
     return no;
 }
 

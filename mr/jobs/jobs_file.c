@@ -11,6 +11,7 @@
 #include "cluster/client/snapshots.h"
 #include "fs/acl/acl.h"
 #include "mr/own_snapshot.h"
+#include "mr/resume.h"
 #include "mr/stage.h"
 
 #define WAIT_MS  20000
@@ -30,6 +31,7 @@ static const char readme[] =
     "    cat jobs/wc/status jobs/wc/progress       state and progress\n"
     "    cat jobs/wc/error                         why it failed\n"
     "    echo kill > jobs/wc/ctl                   kill it\n"
+    "    echo resume > jobs/NAME/ctl               with each: run only the items that are left\n"
     "    raftfs-run wc.job                         test it on this machine\n"
     "\n"
     "Sum by columns of CSV files, sum.job:\n"
@@ -182,6 +184,7 @@ static int load_progress(struct state *st, struct arena *a, struct bytes name,
                 g_array_append_val(running, w.running[k]);
     }
     ret->drained = drained && !slots;
+    ret->maps = maps;
     const struct running_record *r = (const struct running_record *)(void *)running->data;
     ret->map = text_progress_of(maps, j->maps, r, running->len);
     ret->reduce = text_progress_of(reduces, j->reduces, r, running->len);
@@ -270,6 +273,10 @@ static int job_text(struct state *st, struct arena *a, enum jobs_file what, stru
                     const struct job_record *j, GString *out)
 {
     struct job_progress p;
+    if (what == JOBS_CTL) { /* so that cp -r and grep -r of a job's directory just work */
+        g_string_append(out, resume_has_work(st, j) ? "kill\nresume\n" : "kill\n");
+        return 0;
+    }
     if (what == JOBS_ERROR) {
         g_string_append_len(out, (const char *)j->error.p, (gssize)j->error.n);
         return 0;
@@ -300,10 +307,6 @@ int jobs_text(struct state *st, enum jobs_file what, struct bytes name, uint64_t
     uint64_t version;
     if (what == JOBS_README) {
         g_string_append(out, readme);
-        return 0;
-    }
-    if (what == JOBS_CTL) { /* so that cp -r and grep -r of a job's directory just work */
-        g_string_append(out, "kill\n");
         return 0;
     }
     int rc = state_job(st, &a, name, &j, &version);
@@ -341,6 +344,11 @@ static int wait_change(struct state *st, struct bytes name, uint64_t version)
     return rc == -ERR_TIMEOUT ? 0 : rc;
 }
 
+bool jobs_may_control(const struct volume_caller *who, const struct job_record *j)
+{
+    return who->uid == j->uid || capable_on_inode(who, CAP_KILL, j->uid, j->gid);
+}
+
 /* One try. 0 and *ret_done: the run is over, or was killed now. */
 static int kill_once(struct state *st, struct bytes name, uint64_t epoch,
                      const struct volume_caller *who, bool *ret_done)
@@ -351,7 +359,7 @@ static int kill_once(struct state *st, struct bytes name, uint64_t epoch,
     int rc = state_job(st, &a, name, &j, &version);
     if (rc < 0)
         return rc;
-    if (who->uid != j.uid && !capable_on_inode(who, CAP_KILL, j.uid, j.gid))
+    if (!jobs_may_control(who, &j))
         return -ERR_DENIED;
     *ret_done = run_of(j.epoch) != epoch || job_ended(j.state);
     if (*ret_done)
@@ -361,6 +369,7 @@ static int kill_once(struct state *st, struct bytes name, uint64_t epoch,
     j.state = JOB_KILLED;
     j.ended_ns = clock_wall_ns();
     j.error = bytes_str("killed\n");
+    resume_advise(st, &a, name, &j);
     rc = state_put_job(st, name, &j, version);
     if (rc == 0) {
         *ret_done = true;
@@ -374,6 +383,8 @@ int jobs_control(struct jobs_overlay *o, struct bytes name, uint64_t epoch, cons
 {
     struct state st;
     bool done = false;
+    if (strcmp(verb, "resume") == 0)
+        return jobs_resume(o, name, epoch, who);
     if (strcmp(verb, "kill") != 0)
         return -EINVAL;
     int rc = jobs_state(o, &st);
@@ -412,7 +423,7 @@ int jobs_wait(struct jobs_overlay *o, struct bytes name, uint64_t epoch, bool bl
             g_string_append(out, "ended, and a newer run has been submitted\n");
             return 0;
         }
-        if (job_ended(j.state) || j.ended_ns) { /* or it has a result that it keeps up to date */
+        if (job_ended(j.state) || (j.ended_ns && !j.resumed)) { /* or it has a result that it keeps up to date */
             rc = job_ended(j.state) ? wait_clean(&st, name, block) : 0;
             if (rc == 0)
                 text_end(out, name, &j);

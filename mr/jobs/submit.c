@@ -176,17 +176,22 @@ static uint32_t umask_of(const struct volume_caller *who)
                 : JOB_USUAL_UMASK;
 }
 
-static void submit_fill(struct submit *s, struct job_record *j)
+void submit_fill_groups(struct submit *s, struct job_record *j)
 {
-    j->uid = s->who->uid;
     j->gid = s->who->gid;
-    j->unprivileged = j->uid == 0 && !capable_on_mount(s->who, CAP_DAC_OVERRIDE) &&
-                      client_level(s->st.client) >= LEVEL_7;
-    j->exact_tables = client_level(s->st.client) >= LEVEL_7;
     j->n_groups = s->who->n_groups;
     j->groups = arena_array(&s->arena, j->n_groups, sizeof *j->groups);
     if (j->n_groups)
         memcpy(j->groups, s->who->groups, j->n_groups * sizeof *j->groups);
+}
+
+static void submit_fill(struct submit *s, struct job_record *j)
+{
+    j->uid = s->who->uid;
+    submit_fill_groups(s, j);
+    j->unprivileged = j->uid == 0 && !capable_on_mount(s->who, CAP_DAC_OVERRIDE) &&
+                      client_level(s->st.client) >= LEVEL_7;
+    j->exact_tables = client_level(s->st.client) >= LEVEL_7;
     j->umask = s->umask;
     j->has_umask = j->umask != JOB_USUAL_UMASK && client_level(s->st.client) >= LEVEL_7;
     j->submitted_ns = clock_wall_ns();
@@ -300,7 +305,7 @@ static int submit_spec(struct submit *s, fs_ino dir, fs_ino ino)
     s->umask = umask_of(s->who);
     rc = submit_check_text(s);
     if (rc == 0)
-        no = submit_check_count(s);
+        no = submit_check_count(s, s->who->uid);
     if (rc == 0 && no == 0) {
         no = submit_record(s);
         s->lost = !s->run;

@@ -216,7 +216,7 @@ int submit_check_text(struct submit *s)
 
 /* Counts this user's entries in the list of active jobs. Submissions at the same time may make a few
  * too many, which does no harm. */
-int submit_check_count(struct submit *s)
+int submit_check_count(struct submit *s, uint32_t user)
 {
     struct bytes lo, hi;
     struct state_pair *listed;
@@ -225,7 +225,7 @@ int submit_check_count(struct submit *s)
     int rc = state_scan(&s->st, &s->arena, lo, hi, &listed, &n);
     for (size_t i = 0; i < n && rc == 0; i++) {
         uint32_t uid;
-        his += active_uid(listed[i].value, &uid) && uid == s->who->uid;
+        his += active_uid(listed[i].value, &uid) && uid == user;
     }
     if (rc < 0 || his < JOBS_OF_USER_MAX)
         return jobs_errno(rc);

@@ -31,6 +31,9 @@ struct submit {
     struct errmsg msg; /* what is wrong with the spec: goes to last-error */
 };
 
+/* submit.c. Gives the job the caller's groups. */
+void submit_fill_groups(struct submit *s, struct job_record *j);
+
 /* submit_check.c. Can the text run? Nothing is changed. Else a code with s->msg, -ERR_CONFIG if the text is
  * to blame. */
 NODISCARD int submit_check_text(struct submit *s);
@@ -38,7 +41,7 @@ NODISCARD int submit_check_text(struct submit *s);
  * submitted at the same time at least one then sees the other. */
 NODISCARD int submit_check_circle(struct submit *s);
 /* -EAGAIN with s->msg: the user has too many jobs. */
-NODISCARD int submit_check_count(struct submit *s);
+NODISCARD int submit_check_count(struct submit *s, uint32_t user);
 
 /* submit_write.c. Replaces a file of `who` in a directory. 0 or a negative errno. */
 NODISCARD int submit_write(struct submit *s, fs_ino dir, const char *name,

@@ -6,6 +6,7 @@
 #include <time.h>
 #include "mr/base/escape.h"
 #include "mr/base/remarks.h"
+#include "mr/failing_nodes.h"
 #include "mr/stage.h"
 
 static void time_line(GString *s, const char *key, uint64_t ns)
@@ -173,6 +174,30 @@ static void text_remarks(GString *s, const struct job_record *j)
     }
 }
 
+/* named: the nodes that have their line. */
+static void name_failing_nodes(GString *s, const struct counter *c, uint32_t n, GHashTable *named)
+{
+    for (uint32_t i = 0; i < n; i++) {
+        g_autofree char *name = g_strndup((const char *)c[i].name.p, c[i].name.n);
+        const char *own = name ? name + strspn(name, "0123456789-") : "";
+        if (!g_str_has_prefix(own, FAILING_NODE_PREFIX))
+            continue;
+        const unsigned node = (unsigned)g_ascii_strtoull(own + strlen(FAILING_NODE_PREFIX), NULL, 10);
+        if (g_hash_table_add(named, GUINT_TO_POINTER(node)))
+            g_string_append_printf(s, "warning   items have failed on node %u and succeeded elsewhere "
+                                      "(n%u may lack something that the command needs)\n", node, node);
+    }
+}
+
+/* The job's own counters are complete only at the end of a stage. */
+static void text_failing_nodes(GString *s, const struct job_record *j, const struct job_progress *p)
+{
+    g_autoptr(GHashTable) named = g_hash_table_new(NULL, NULL);
+    name_failing_nodes(s, j->counters, j->n_counters, named);
+    for (uint32_t i = 0; p->maps && p->map.items && i < p->map.all; i++)
+        name_failing_nodes(s, p->maps[i].rec.counters, p->maps[i].rec.n_counters, named);
+}
+
 bool text_notes_reduces(const struct spec *spec)
 {
     return spec_runs(&spec->reduce) && !spec->reduces;
@@ -206,6 +231,7 @@ void text_status(GString *s, struct bytes name, const struct job_record *j,
     text_skipped(s, j);
     text_headers(s, j);
     text_remarks(s, j);
+    text_failing_nodes(s, j, p);
     if (p->notes_reduces && j->reduces > 1)
         g_string_append(s, "note      " REDUCES_NOTE);
     uint64_t repeated = counter_of(j, "raftfs\trepeated-files");
@@ -235,7 +261,7 @@ static void progress_of_items(GString *s, const struct job_record *j, const stru
     if (p->reduce.all)
         g_string_append_printf(s, "  reduce %u/%u %u%%", p->reduce.done, p->reduce.all,
                                100 * p->reduce.done / p->reduce.all);
-    if (!j->ended_ns && now_ns > j->started_ns && done && done < all && !stage_of(j->epoch))
+    if (!j->ended_ns && !j->resumed && now_ns > j->started_ns && done && done < all && !stage_of(j->epoch))
         g_string_append_printf(s, "  eta %.0fs",
                                (double)(now_ns - j->started_ns) / 1e9 * (double)(all - done) /
                                    (double)done);

@@ -13,6 +13,7 @@ struct job_progress {
         uint64_t bytes, bytes_done;
         uint64_t items, items_done; /* of `each`; skipped ones are done */
     } map, reduce;
+    const struct state_task *maps; /* borrowed: map.all of them; or NULL */
     bool drained;    /* all nodes are, so no task begins */
     bool notes_reduces; /* text_notes_reduces of the present stage */
     unsigned stages; /* of the job; below 2: not worth a word */

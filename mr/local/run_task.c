@@ -178,7 +178,7 @@ void run_print_stage_warnings(const struct run *r)
     struct remark x;
     for (unsigned i = 0; i < r->remarks.n; i++)
         if (remark_parse(bytes_str(r->remarks.counters[i]), &x) && is_stage_warning(&x) &&
-            remarks_stands(&r->remarks, i))
+            !fails_stage(&x) && remarks_stands(&r->remarks, i))
             print_warning(r, x.text);
 }
 

@@ -24,6 +24,14 @@ struct attempt_record *task_attempt(struct task_record *t, uint32_t number)
     return NULL;
 }
 
+unsigned task_deferrals(const struct task_record *t, uint32_t node)
+{
+    unsigned n = 0;
+    for (uint32_t i = 0; i < t->n_attempts; i++)
+        n += t->attempts[i].state == ATTEMPT_DEFERRED && (!node || t->attempts[i].node == node);
+    return n;
+}
+
 /* Makes room for one more attempt. The first one stays, for it tells how many there were. Of the others the
  * oldest one goes, but failures are kept longest, for the error file. */
 static struct attempt_record *push_attempt(struct task_record *t)
@@ -31,7 +39,7 @@ static struct attempt_record *push_attempt(struct task_record *t)
     if (t->n_attempts == ATTEMPTS_KEPT) {
         uint32_t drop = 1;
         for (uint32_t i = 1; i < t->n_attempts; i++) {
-            if (t->attempts[i].state != ATTEMPT_FAILED) {
+            if (t->attempts[i].state != ATTEMPT_FAILED && t->attempts[i].state != ATTEMPT_DEFERRED) {
                 drop = i;
                 break;
             }

@@ -3,7 +3,7 @@
  * task_state.h - the state machine of tasks and attempts: pure changes of a record in memory.
  *
  *   waiting --assign--> running --win--> done
- *                          | fail / lose / kill
+ *                          | fail / lose / kill / defer
  *                          +-----------> waiting (or the job fails, see task_hopeless)
  *   done --forget--> waiting      a map's output went with its node; an odd reduce runs again
  *
@@ -27,12 +27,15 @@ static inline bool task_waiting(struct task_record *t)
     return !t->winner && !task_running(t);
 }
 
+/* The number of attempts that have deferred items on this node; node 0: on any. */
+unsigned task_deferrals(const struct task_record *t, uint32_t node);
+
 /* A new attempt; *ret its number. -ERR_FAILED: the task is not waiting. */
 NODISCARD int task_assign(struct task_record *t, uint32_t node, uint64_t incarnation,
                           uint64_t now_ns, uint32_t *ret);
 
 struct attempt_end {
-    enum attempt_state state; /* WON, FAILED, LOST or KILLED */
+    enum attempt_state state; /* any but RUNNING */
     int32_t exit_code, signal;
     bool fatal;
     uint64_t records_in, records_out;

@@ -431,6 +431,8 @@ static int map_run_segments(struct map *m)
             rc = input_take_compression(&m->input, n);
         else if (type == TASK_ATTRIBUTES && m->items)
             rc = items_take_attributes(m->items, n);
+        else if (type == TASK_ITEM && m->items)
+            rc = items_take_announcement(m->items, n);
         else if (type == TASK_BOUND)
             rc = take_bound(m, n);
         else if (type == TASK_SEGMENT)
@@ -533,10 +535,12 @@ int task_map(struct task *t)
     m.builtin.format = t->format;
     if (rc == 0)
         rc = load_functions(&m);
+    if (rc == 0 && m.items)
+        rc = items_begin(m.items);
     if (rc == 0)
         rc = map_run_segments(&m);
-    if (rc == 0 && m.items)
-        rc = items_end(m.items);
+    if (m.items)
+        rc = items_end(m.items, rc);
     if (rc == 0 && m.files.n)
         rc = map_run_on_files(&m);
     if (rc == 0 && m.native)

@@ -31,6 +31,10 @@ enum { TASK_IN = 0, TASK_OUT = 1, TASK_ERR = 2, TASK_STATUS = 3, TASK_FILE = 4 }
 /* With `each`, the task renames that to this from time to time, and sends TASK_BATCH. The worker stores
  * the files, and removes the directory. */
 #define TASK_BATCH_DIR ".mr-batch"
+/* If the worker wants a journal (mr/base/journal.h), it leaves these two files. The first has a u32, the number of
+ * further nodes that could try an item, and the entries of earlier attempts. Their offsets refer to the second. */
+#define TASK_JOURNAL_FILE ".mr-journal"
+#define TASK_PRINTED_FILE ".mr-printed"
 /* Tells a map of `each` that its present item has timed out. Other processes ignore it. */
 #define TASK_TIMEOUT_SIGNAL SIGURG
 #define TASK_WRITTEN_TWICE \
@@ -43,6 +47,7 @@ enum task_frame {
     TASK_BOUND = 'b',       /* the key that the next partition begins with */
     TASK_COMPRESSION = 'c', /* u8: that of the next segment, whatever the name of its file */
     TASK_ATTRIBUTES = 'a', /* u64 mtime in ns, u32 mode: of the next file of `each: file` */
+    TASK_ITEM = 'i', /* u8 enum task_item, struct item_key, u64 size, path: announces an input of `each` */
     TASK_SEGMENT = 'f',     /* u64 offset, u64 length, path: a piece of a file begins */
     /* The first bytes of the file, as stored. It comes first in a segment that is part of a table. */
     TASK_HEAD = 'h',
@@ -64,10 +69,19 @@ enum task_frame {
     TASK_SKIPPED = 'b',  /* a piece of the text about records that are left out */
     TASK_COLUMNS = 'q',  /* a piece of the encoded column map of its input (column_map.h) */
     TASK_BATCH = 'a', /* see TASK_BATCH_DIR */
+    /* A piece of: u8 whether items are deferred, u64 the bytes that items have printed at the end of fd 1, and the
+     * journal, whose offsets refer to those bytes. It comes before DONE or FAILED, and an empty piece ends it. */
+    TASK_JOURNAL = 'j',
     TASK_DONE = 'k',     /* u64 digest of the map output */
     TASK_MISSING = 'm',  /* a path that the failed command names and this machine lacks */
     /* i32 exit code of the command (-1: none), i32 signal (0: none), u8 fatal, text */
     TASK_FAILED = 'x',
+};
+
+enum task_item {
+    TASK_ITEM_FOLLOWS, /* as the next segment */
+    TASK_ITEM_SAVED,   /* The journal has its outcome. */
+    TASK_ITEM_DELETED,
 };
 
 #define TASK_CHECK_BYTES     KIB(256) /* of each file that `raftfs-task check` gets, at least */

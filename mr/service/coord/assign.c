@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 #include "cluster/base/search.h"
+#include "mr/failing_nodes.h"
 #include "mr/service/task_state.h"
 
 #define BAD_AFTER 3 /* tasks that failed */
@@ -24,13 +25,21 @@ static bool failed_on(const struct task_record *t, uint32_t node)
     return false;
 }
 
+/* Deferring alone says nothing against a node, because the items may be bad. */
+static bool has_failed_sound_items(const struct task_record *t, uint32_t node)
+{
+    char name[FAILING_NODE_COUNTER_MAX];
+    return task_deferrals(t, node) &&
+           counters_get(t->counters, t->n_counters, failing_node_counter(name, node), 0);
+}
+
 /* Have more of these tasks failed there than succeeded, and not just a few? */
 static bool is_bad(const struct state_task *t, uint32_t n, uint32_t node)
 {
     uint32_t failed = 0, won = 0;
     for (uint32_t i = 0; i < n; i++) {
         const struct task_record *r = &t[i].rec;
-        failed += failed_on(r, node);
+        failed += failed_on(r, node) || has_failed_sound_items(r, node);
         for (uint32_t k = 0; k < r->n_attempts; k++)
             won += r->attempts[k].state == ATTEMPT_WON && r->attempts[k].node == node;
     }
@@ -60,13 +69,42 @@ static struct assign_worker *choose_any(const struct task_record *t, struct assi
     for (unsigned i = 0; i < n; i++) {
         if (w[i].called && is_near(t, w[i].node))
             return NULL;
-        bool good = !w[i].bad && !failed_on(t, w[i].node);
+        bool good = !w[i].silent && !w[i].bad && !failed_on(t, w[i].node);
         struct assign_worker **slot = good ? &best : &last;
         if (w[i].free && (!*slot || w[i].free > (*slot)->free))
             *slot = &w[i];
         others |= good;
     }
     return others ? best : last;
+}
+
+/* For a task that has deferred items; the first is the best. */
+enum prospect { UNTRIED, UNTRIED_BUT_FAILING, TRIED, HOPELESS };
+
+static enum prospect prospect_of(const struct task_record *t, const struct assign_worker *w)
+{
+    bool deferred = false;
+    for (const struct attempt_record *a = t->attempts; a < t->attempts + t->n_attempts; a++) {
+        deferred |= a->state == ATTEMPT_DEFERRED;
+        if (a->node == w->node && a->state == ATTEMPT_FAILED && (deferred || a->fatal))
+            return HOPELESS;
+    }
+    if (task_deferrals(t, w->node))
+        return TRIED;
+    return w->bad || failed_on(t, w->node) ? UNTRIED_BUT_FAILING : UNTRIED;
+}
+
+/* NULL: it waits, because those with the best prospect are busy. */
+static struct assign_worker *choose_for_deferred(const struct task_record *t, struct assign_worker *w,
+                                                 unsigned n)
+{
+    struct assign_worker *best = w;
+    for (unsigned i = 1; i < n; i++) {
+        const enum prospect own = prospect_of(t, &w[i]), other = prospect_of(t, best);
+        if (own < other || (own == other && w[i].free > best->free))
+            best = &w[i];
+    }
+    return best->free ? best : NULL;
 }
 
 void assign_judge(const struct state_task *t, uint32_t n, struct assign_worker *w,
@@ -90,7 +128,9 @@ uint32_t assign_tasks(struct state_task *t, uint32_t n, struct assign_worker *w,
             uint32_t number;
             if (!task_waiting(r))
                 continue;
-            struct assign_worker *to = (round ? choose_any : choose_near)(r, w, n_workers);
+            struct assign_worker *to = task_deferrals(r, 0) ? choose_for_deferred(r, w, n_workers)
+                                       : round              ? choose_any(r, w, n_workers)
+                                                            : choose_near(r, w, n_workers);
             if (!to || task_assign(r, to->node, to->incarnation, now_ns, &number) < 0)
                 continue;
             t[i].changed = t[i].begun = true;

@@ -10,6 +10,7 @@
  *
  * A node on which commands fail at once always has free slots. So a task does not return to where it
  * failed while there are others, though they be busy, and a job avoids a node that fails its tasks.
+ * A task that has deferred items waits for any node that has not tried them, because otherwise they are skipped.
  */
 #pragma once
 
@@ -22,6 +23,7 @@ struct assign_worker {
     uint32_t running; /* tasks */
     uint32_t free;    /* slots */
     bool called;      /* may answer any moment; gets nothing yet */
+    bool silent;      /* It has not answered in time, but is not known to be dead. It has no free slots. */
     bool bad;         /* for the tasks of one phase: they fail there */
 };
 

@@ -3,13 +3,14 @@
 #include "mr/service/coord/incremental.h"
 #include "mr/base/escape.h"
 #include "mr/base/remarks.h"
+#include "mr/resume.h"
 #include "mr/stage.h"
 
 #define OWN_MIN 30 /* counters of the group raftfs that each stage may have in any case */
 
 #define OWN_OUTPUT_REMARK                                                                          \
-    "raftfs\twarning-output the input includes the earlier result (if that is not meant, choose "  \
-    "an output outside of the input)"
+    READ_OUTPUT_PREFIX "the input includes the earlier result (if that is not meant, choose "      \
+                       "an output outside of the input)"
 
 static const char *const listing_names[GLOB_SKIPS] = {
     [GLOB_SKIP_HIDDEN] = SKIPPED_PREFIX "hidden",
@@ -120,7 +121,7 @@ void coord_count_tasks(struct coord *c, struct coord_job *j)
     g_autoptr(GArray) stage = g_array_new(FALSE, FALSE, sizeof(struct counter));
     char mark[STAGE_MARK_MAX];
     for (uint32_t i = 0; i < j->rec.n_counters; i++) /* earlier stages count, earlier updates not */
-        if (!incremental_has_result(j) || is_of_listing(&j->rec.counters[i]))
+        if (!incremental_replaces(j) || is_of_listing(&j->rec.counters[i]))
             g_array_append_val(all, j->rec.counters[i]);
     struct sums s = {stage, COUNTERS_MAX - MIN(all->len, COUNTERS_MAX)};
     add_tasks(&s, j, true);

@@ -158,6 +158,7 @@ struct volume_caller coord_submitter(const struct job_record *j);
 NODISCARD int coord_has_many_files(struct coord *c, const struct coord_job *j);
 /* publish_skipped.c. The number of records that the winning attempts have skipped. */
 uint64_t coord_skipped(const struct coord_job *j);
+uint64_t coord_skipped_by(const struct task_record *t);
 /* Writes /jobs/NAME/skipped, if there are any. Idempotent. 0 or a negative errno. */
 NODISCARD int coord_publish_skipped(struct coord *c, const struct coord_job *j);
 /* Fails the job because there are more than `skip-bad` allows. */

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mr/after.h"
+#include "mr/own_snapshot.h"
+#include "mr/resume.h"
 #include "mr/work_dir.h"
 #include "mr/service/coord/background.h"
 #include "mr/service/coord/spares.h"
@@ -233,8 +235,8 @@ static int job_run_tasks(struct coord *c, struct coord_job *j, bool *ret_again)
         return incremental_fail_task(c, j, bad);
     const char *doubt = all_done(j->maps, j->rec.maps) ? coord_find_doubt(c, j) : NULL;
     if (doubt)
-        return incremental_has_result(j) ? incremental_fail(c, j, doubt) : coord_fail(c, j, doubt);
-    int rc = is_done(j) && incremental_has_result(j) ? incremental_reuse_reduces(c, j) : 0;
+        return incremental_fail_doubt(c, j, doubt);
+    int rc = is_done(j) && incremental_replaces(j) ? incremental_reuse_reduces(c, j) : 0;
     if (rc == 0 && is_done(j) && spec_is_last_stage(j->spec) &&
         spec_part_has_printed_header(j->spec, true))
         rc = restart_headerless(c, j);
@@ -334,7 +336,11 @@ static int job_clean_up(struct coord *c, struct coord_job *j)
     hidden_dir_name(unfinished, "out", j->rec.epoch);
     coord_untag_destination(c, j);
     incremental_remove_result(v, j->rec.dir, unfinished, &who);
-    int rc = job_clean(&c->state, v, j->name, &j->rec);
+    int rc = 0;
+    if (resume_has_work(&c->state, &j->rec))
+        (void)!own_snapshot_remove(&c->state, &j->rec); /* if that fails, it expires */
+    else
+        rc = job_clean(&c->state, v, j->name, &j->rec);
     if (rc < 0)
         return rc;
     result_dir_sweep(&(struct result_place){v, &who, .job_dir = j->rec.dir}, true);
@@ -372,7 +378,7 @@ static int job_step(struct coord *c, struct coord_job *j, uint64_t listed, bool 
     if (j->rec.state != JOB_QUEUED)
         return job_with_tasks(c, j, ret_again);
     bool waits = false;
-    if (j->spec->after->len && !job_has_begun(&j->rec) && !incremental_has_result(j))
+    if (j->spec->after->len && !job_has_begun(&j->rec) && !j->rec.work_dir)
         rc = job_wait_for_others(c, j, listed, &waits);
     if (rc < 0 || waits)
         return rc;

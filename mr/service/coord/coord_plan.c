@@ -334,7 +334,8 @@ int coord_plan(struct coord *c, struct coord_job *j)
     struct incremental k = {0};
     const struct search_result *found = NULL;
     bool update = incremental_has_result(j);
-    int rc = update ? incremental_load(c, j, &k) : 0;
+    bool replans = incremental_replaces(j) && j->rec.work_dir; /* A job may be killed before its first plan. */
+    int rc = replans ? incremental_load(c, j, &k) : 0;
     if (rc < 0 || (update && !incremental_is_due(c, j, &k)))
         return rc;
     rc = service_admit(c->s, &j->rec, &msg);
@@ -365,13 +366,13 @@ int coord_plan(struct coord *c, struct coord_job *j)
     if (rc == 0)
         rc = make_place(c, j, &id, &msg);
     /* Otherwise the next listing compares the task records, for which it would take a snapshot. */
-    if (rc == 0 && j->spec->incremental && !update && found->in_snapshot)
+    if (rc == 0 && j->spec->incremental && !replans && found->in_snapshot)
         k.inputs = incremental_digest(c, j, &p, found);
-    if (rc == 0 && j->spec->incremental && !update)
+    if (rc == 0 && j->spec->incremental && !replans)
         incremental_first_plan(j, &id.reads, found, &p);
     if (rc == 0)
-        rc = update ? incremental_update(c, j, &k, &id.reads, &p, found, &msg)
-                    : start_job(c, j, &p, found, k.inputs);
+        rc = replans ? incremental_update(c, j, &k, &id.reads, &p, found, &msg)
+                     : start_job(c, j, &p, found, k.inputs);
     if (found && j->rec.snapshot &&
         rc != -ERR_FAILED) /* after a timeout, the write may still happen */
         search_keep_snapshot(c, j);

@@ -4,6 +4,7 @@
 
 #include <string.h>
 #include "cluster/base/clock.h"
+#include "mr/resume.h"
 
 #define INCREMENTAL_VERSION 1
 #define RETRY_NS            UINT64_C(300000000000) /* until a failed update is retried */
@@ -124,10 +125,14 @@ int incremental_fail(struct coord *c, struct coord_job *j, const char *text)
     if (rc < 0)
         return rc;
     uint64_t now = clock_wall_ns();
-    struct bytes error =
-        bytes_str(arena_printf(&c->arena, "%s\nThe last result stays in /jobs/%.*s/out.\n", text,
-                               (int)j->name.n, (const char *)j->name.p));
-    bool listing = j->rec.state == JOB_QUEUED, known = listing && bytes_eq(error, j->rec.error);
+    const struct bytes before = j->rec.error;
+    j->rec.error = bytes_str(
+        k.results ? arena_printf(&c->arena, "%s\nThe last result stays in /jobs/%.*s/out.\n", text,
+                                 (int)j->name.n, (const char *)j->name.p)
+                  : arena_printf(&c->arena, "%s\nThere is no result yet.\n", text));
+    resume_advise(&c->state, &c->arena, j->name, &j->rec);
+    bool listing = j->rec.state == JOB_QUEUED;
+    bool known = listing && bytes_eq(before, j->rec.error) && !j->rec.resumed;
     if (listing) { /* the inputs are unknown */
         k.inputs = BYTES_NONE;
         k.began_ns = 0;
@@ -135,8 +140,8 @@ int incremental_fail(struct coord *c, struct coord_job *j, const char *text)
     }
     k.retry_ns = now + RETRY_NS;
     j->rec.state = JOB_QUEUED;
-    j->rec.started_ns = k.result_ns;
-    j->rec.error = error;
+    j->rec.started_ns = k.results ? k.result_ns : j->rec.submitted_ns;
+    j->rec.resumed = false;
     if (!known)
         service_log(c->s, LOG_WARN, "job not updated name=%.*s", (int)j->name.n,
                     (const char *)j->name.p);
@@ -152,6 +157,16 @@ int incremental_fail_task(struct coord *c, struct coord_job *j, const struct sta
     const char *text = arena_strdup(&c->arena, s->str);
     g_string_free(s, TRUE);
     return incremental_fail(c, j, text);
+}
+
+int incremental_fail_doubt(struct coord *c, struct coord_job *j, const char *doubt)
+{
+    if (j->spec->each && coord_skipped(j)) {
+        (void)!coord_publish_skipped(c, j); /* It only explains the failure. */
+        if (j->spec->incremental && !j->rec.ended_ns)
+            j->rec.ended_ns = clock_wall_ns();
+    }
+    return incremental_fail(c, j, doubt);
 }
 
 uint64_t incremental_attempts(const struct state_task *t, uint32_t n)
@@ -215,6 +230,7 @@ int incremental_published(struct coord *c, struct coord_job *j, const char *erro
     count_update(c, j, &k);
     j->rec.state = JOB_QUEUED;
     j->rec.ended_ns = now;
+    j->rec.resumed = false;
     j->rec.error = error ? bytes_str(arena_printf(&c->arena, "%s\n", error)) : BYTES_NONE;
     rc = incremental_store(c, j, &k, true);
     if (rc == 0)

@@ -11,6 +11,8 @@
  *
  * The job's record has `ended_ns` from its first result on. A failed update leaves the last
  * result in place and sets `error` in the record.
+ *
+ * A job that is resumed (mr/resume.h) is planned and published as one such update.
  */
 #pragma once
 
@@ -22,6 +24,12 @@
 static inline bool incremental_has_result(const struct coord_job *j)
 {
     return j->spec->incremental && j->rec.ended_ns;
+}
+
+/* True if the job may have published a result, which its next one replaces. */
+static inline bool incremental_replaces(const struct coord_job *j)
+{
+    return incremental_has_result(j) || j->rec.resumed;
 }
 
 /* Identifies the output of a map task; node 0: there is none. */
@@ -91,6 +99,9 @@ NODISCARD int incremental_update(struct coord *c, struct coord_job *j, struct in
 NODISCARD int incremental_fail(struct coord *c, struct coord_job *j, const char *text);
 NODISCARD int incremental_fail_task(struct coord *c, struct coord_job *j,
                                     const struct state_task *t);
+
+/* For a doubt of coord_find_doubt. An incremental job whose items are all bad goes on even without a result. */
+NODISCARD int incremental_fail_doubt(struct coord *c, struct coord_job *j, const char *doubt);
 
 /* Incremental jobs never end, and the coordinator handles JOBS_AT_ONCE jobs of a user at a time.
  * The other half is reserved for ordinary jobs. */

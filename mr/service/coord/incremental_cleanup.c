@@ -8,6 +8,7 @@
 #include "mr/destination.h"
 #include "mr/service/coord/incremental.h"
 #include "mr/service/coord/spares.h"
+#include "mr/service/journal_rows.h"
 
 #include <stdio.h>
 
@@ -70,12 +71,13 @@ static void remove_logs(struct cleanup *t)
     g_array_unref(names);
 }
 
-/* The lists of files in $MR_OUT. */
-static void remove_extra_lists(struct coord *c, const struct cleanup *t, enum task_kind kind)
+/* number: the attempt of a list of files, or the generation of a journal. */
+typedef bool is_obsolete_fn(const struct cleanup *t, enum task_kind kind, uint32_t task,
+                            uint32_t number);
+
+static void remove_rows(struct coord *c, const struct cleanup *t, enum task_kind kind,
+                        struct bytes lo, struct bytes hi, is_obsolete_fn *is_obsolete)
 {
-    const struct coord_job *j = t->j;
-    struct bytes lo, hi;
-    key_extra_range(&c->arena, c->state.shards, j->name, j->rec.epoch, kind, &lo, &hi);
     for (;;) {
         struct txn scan CLEANUP(txn_finish) = {0};
         txn_scan(&scan, lo, hi, LISTS_PER_SCAN, true);
@@ -83,9 +85,9 @@ static void remove_extra_lists(struct coord *c, const struct cleanup *t, enum ta
             return;
         const struct kv_result *page = &scan.reply.reads[0];
         for (uint32_t i = 0; i < page->n_pairs; i++) {
-            uint32_t task, attempt;
-            key_extra_of(page->pairs[i].key, &task, &attempt);
-            if (attempt < winner_of(t, (char)kind, task) && !spares_hold(j, kind, task, attempt) &&
+            uint32_t task, number;
+            key_extra_of(page->pairs[i].key, &task, &number);
+            if (is_obsolete(t, kind, task, number) &&
                 state_delete(&c->state, page->pairs[i].key) < 0)
                 return;
         }
@@ -93,6 +95,35 @@ static void remove_extra_lists(struct coord *c, const struct cleanup *t, enum ta
             return;
         lo = arena_key_after(&c->arena, page->pairs[page->n_pairs - 1].key);
     }
+}
+
+static bool is_obsolete_list(const struct cleanup *t, enum task_kind kind, uint32_t task,
+                             uint32_t attempt)
+{
+    return attempt < winner_of(t, (char)kind, task) && !spares_hold(t->j, kind, task, attempt);
+}
+
+/* The lists of files in $MR_OUT. */
+static void remove_extra_lists(struct coord *c, const struct cleanup *t, enum task_kind kind)
+{
+    struct bytes lo, hi;
+    key_extra_range(&c->arena, c->state.shards, t->j->name, t->j->rec.epoch, kind, &lo, &hi);
+    remove_rows(c, t, kind, lo, hi, is_obsolete_list);
+}
+
+static bool is_obsolete_journal(const struct cleanup *t, enum task_kind kind, uint32_t task,
+                                uint32_t generation)
+{
+    return generation < generation_of_attempt(winner_of(t, (char)kind, task));
+}
+
+static void remove_journals(struct coord *c, const struct cleanup *t)
+{
+    const struct coord_job *j = t->j;
+    remove_rows(c, t, TASK_MAP,
+                key_journal(&c->arena, c->state.shards, j->name, j->rec.epoch, 0, 0, 0),
+                key_journal(&c->arena, c->state.shards, j->name, j->rec.epoch, j->rec.maps, 0, 0),
+                is_obsolete_journal);
 }
 
 static uint64_t count_superseded(const struct state_task *t, uint32_t n)
@@ -116,7 +147,10 @@ void incremental_cleanup(struct coord *c, const struct coord_job *j)
     const struct file_removal r = {t.v, &t.who, UINT64_MAX, is_superseded, &t};
     if (remove_files(&r, j->rec.work_dir) == 0 && j->spares)
         j->spares->cleaned_attempts = superseded;
-    remove_logs(&t);
+    if (j->spec->incremental)
+        remove_logs(&t);
+    if (j->spec->each)
+        remove_journals(c, &t);
     remove_extra_lists(c, &t, TASK_MAP);
     remove_extra_lists(c, &t, TASK_REDUCE);
 }

@@ -5,6 +5,8 @@
 
 #include <string.h>
 #include "cluster/base/clock.h"
+#include "mr/resume.h"
+#include "mr/service/coord/inherit.h"
 #include "mr/service/coord/job_snapshot.h"
 #include "mr/service/coord/record_end.h"
 #include "mr/service/coord/replan.h"
@@ -34,7 +36,7 @@ bool incremental_is_due(struct coord *c, const struct coord_job *j, struct incre
     if (!k->dropped)
         g_array_append_val(c->jobs, r);
     uint64_t now = clock_wall_ns();
-    if (!k->began_ns &&
+    if (!k->began_ns && !j->rec.resumed &&
         is_in_future(now, k->next_ns, MAX(j->spec->every_ms * 1000000, PAUSE_MAX_NS))) {
         incremental_wait(c, k->next_ns);
         return false;
@@ -84,16 +86,20 @@ struct update {
     struct coord *c;
     struct coord_job *j;
     const struct search_result *found;
+    const struct volume_caller *who; /* reads the input */
     struct plan p;
     struct bytes *inputs; /* of the plan's tasks, as they are stored */
     struct state_task *maps, *reduces;
-    size_t n_maps, n_reduces; /* that are stored */
-    struct bytes *old;        /* the input of each map; BYTES_NONE: it is not done */
-    struct bytes nothing;     /* the input of a task whose files are gone */
-    uint32_t tasks;           /* the number of maps after the update */
-    uint32_t partitions;      /* and of reduces */
-    uint32_t *from;           /* each map's input in the plan, counted from 1; 0: none */
-    bool upgrades;            /* all is mapped again, with job_record.exact_tables */
+    size_t n_maps, n_reduces;  /* that are stored */
+    struct bytes *old;         /* the input of each map; BYTES_NONE: it is not done */
+    struct state_pair *splits; /* the same, whether it is done or not */
+    struct bytes nothing;      /* the input of a task whose files are gone */
+    uint32_t tasks;            /* the number of maps after the update */
+    uint32_t partitions;       /* and of reduces */
+    uint32_t *from;            /* each map's input in the plan, counted from 1; 0: none */
+    bool upgrades;             /* all is mapped again, with job_record.exact_tables */
+    bool takes_over;           /* Tasks that run again take over finished items (inherit.h). */
+    bool retries;              /* Skipped items run again. */
 };
 
 static struct bytes encode_splits(struct coord *c, const struct split_record *s, uint32_t n)
@@ -151,8 +157,9 @@ static int load_tasks(struct update *u)
     if (rc < 0 || n != u->n_maps)
         return rc < 0 ? rc : -ERR_CORRUPT;
     u->old = arena_array(&c->arena, n, sizeof *u->old);
+    u->splits = splits;
     for (size_t i = 0; i < n; i++)
-        if (u->maps[i].rec.winner)
+        if (u->maps[i].rec.winner && !(u->retries && coord_skipped_by(&u->maps[i].rec)))
             u->old[i] = splits[i].value;
     return 0;
 }
@@ -202,13 +209,17 @@ static int plan_update(struct update *u, const struct volume_caller *who, const 
                        .old = old,
                        .n_old = (uint32_t)u->n_maps,
                        .complete = true,
+                       .takes_over = u->takes_over,
                        .record_end = record_end_find,
                        .ctx = &source};
     for (size_t t = 0; t < u->n_maps; t++) {
         struct split_record *splits = NULL;
-        int rc = u->old[t].n ? dec_splits(u->old[t], &u->c->arena, &splits, &old[t].n) : 0;
+        const struct bytes input = u->takes_over ? u->splits[t].value : u->old[t];
+        int rc = input.n ? dec_splits(input, &u->c->arena, &splits, &old[t].n) : 0;
         if (rc < 0)
             return rc;
+        if (splits && old[t].n && u->maps[t].rec.items > old[t].n) /* Only their sum is stored. */
+            splits->items = u->maps[t].rec.items - (old[t].n - 1);
         old[t].splits = splits;
         r.complete &= u->old[t].n > 0;
     }
@@ -216,9 +227,30 @@ static int plan_update(struct update *u, const struct volume_caller *who, const 
     return 0;
 }
 
+/* The parts of a resumed job are in the order of the input, like those of a new one. If its tasks cannot keep their
+ * places for that, it takes the fresh plan. Returns the numbers of the tasks. */
+static uint32_t *restore_order(struct update *u, const struct plan *fresh, uint32_t *numbers)
+{
+    const GArray *files = u->found->files;
+    if (replan_is_in_order(&u->p, numbers, (const struct glob_file *)(void *)files->data,
+                           files->len))
+        return numbers;
+    plan_finish(&u->p);
+    u->p = *fresh;
+    u->p.splits = g_array_copy(fresh->splits);
+    u->p.tasks = g_array_copy(fresh->tasks);
+    u->inputs = arena_array(&u->c->arena, u->p.tasks->len, sizeof *u->inputs);
+    numbers = arena_array(&u->c->arena, u->p.tasks->len, sizeof *numbers);
+    for (uint32_t i = 0; i < u->p.tasks->len; i++) {
+        u->inputs[i] = encode_task(u->c, &u->p, i);
+        numbers[i] = i;
+    }
+    return numbers;
+}
+
 /* Finds the task for each input of the plan. A task that was not retained may have mapped the very same
  * input: one behind a task of the same file that has failed. */
-static int match(struct update *u)
+static int match(struct update *u, const struct plan *fresh)
 {
     struct arena *a = &u->c->arena;
     uint32_t n = u->p.tasks->len, *to = arena_array(a, n, sizeof *to);
@@ -236,6 +268,9 @@ static int match(struct update *u)
         to[i] = retained ? retained - 1 : REPLAN_NONE;
     }
     replan_number(&u->p, (uint32_t)u->n_maps, to);
+    if (!u->j->spec->incremental)
+        to = restore_order(u, fresh, to);
+    n = u->p.tasks->len;
     u->tasks = (uint32_t)u->n_maps;
     for (uint32_t i = 0; i < n; i++)
         u->tasks = MAX(u->tasks, to[i] + 1);
@@ -245,9 +280,10 @@ static int match(struct update *u)
     return u->tasks > TASKS_MAX ? -ERR_TOO_BIG : 0;
 }
 
+/* A task that takes over items keeps its output only if its input is exactly the same. */
 static bool is_retained(const struct update *u, uint32_t t)
 {
-    return u->from[t] &&
+    return u->from[t] && !u->takes_over &&
            g_array_index(u->p.tasks, struct plan_task, u->from[t] - 1).retained == t + 1;
 }
 
@@ -282,12 +318,31 @@ static int change_reduce(struct update *u, struct batch *b, uint32_t t)
     return added(u, b, plan_put_task(&b->txn, u->c, u->j, &r));
 }
 
+static int pass_on_items(struct update *u)
+{
+    g_autoptr(GArray) heirs = g_array_new(FALSE, FALSE, sizeof(struct heir));
+    struct task_record *created = arena_array(&u->c->arena, u->tasks - u->n_maps, sizeof *created);
+    for (uint32_t t = 0; t < u->tasks; t++) {
+        struct task_record *old = t < u->n_maps ? &u->maps[t].rec : created++;
+        struct heir h = {old};
+        old->index = t;
+        if (u->from[t])
+            h.splits = splits_of(&u->p, u->from[t] - 1, &h.n_splits);
+        if (has_changed(u, t))
+            g_array_append_val(heirs, h);
+    }
+    const struct inheritance x = {u->c, u->j, u->found->volume, u->who, u->retries};
+    return inherit_items(&x, (const struct heir *)(void *)heirs->data, heirs->len);
+}
+
 /* Finished reduce tasks are left alone. They run again later if their input turns out to have
  * changed. */
 static int change_records(struct update *u)
 {
     struct batch b = {0};
     int rc = plan_begin_records(u->c, u->j);
+    if (rc == 0 && u->takes_over)
+        rc = pass_on_items(u);
     for (uint32_t t = 0; t < u->tasks && rc == 0; t++)
         if (has_changed(u, t) || is_renamed(u, t))
             rc = change_map(u, &b, t);
@@ -377,6 +432,11 @@ static uint32_t count_reduces(const struct update *u, uint64_t bytes)
 static int prepare(struct update *u, struct incremental *k, const struct volume_caller *who,
                    const struct plan *fresh, const GArray *files)
 {
+    const struct coord_job *j = u->j;
+    u->who = who;
+    u->takes_over = spec_is_resumable(j->spec) &&
+                    (j->rec.resumed || client_level(u->c->state.client) >= LEVEL_9);
+    u->retries = j->spec->each && (j->rec.resumed || j->rec.error.n);
     int rc = load_tasks(u);
     if (rc < 0)
         return rc;
@@ -389,13 +449,13 @@ static int prepare(struct update *u, struct incremental *k, const struct volume_
         for (size_t t = 0; t < u->n_maps; t++)
             u->old[t] = BYTES_NONE;
     rc = plan_update(u, who, files, fresh);
-    return rc < 0 ? rc : match(u);
+    return rc < 0 ? rc : match(u, fresh);
 }
 
 /* Begins an update if a task must run. */
 static int apply(struct update *u, struct incremental *k, uint64_t began, bool recounted)
 {
-    bool begin = u->j->rec.error.n, renamed = false;
+    bool begin = u->j->rec.error.n || u->j->rec.resumed, renamed = false;
     for (uint32_t t = 0; t < u->tasks; t++) {
         begin |= has_changed(u, t);
         renamed |= is_renamed(u, t);
@@ -409,7 +469,7 @@ static int apply(struct update *u, struct incremental *k, uint64_t began, bool r
 
 static bool is_outdated(const struct coord_job *j, const struct incremental *k, struct bytes inputs)
 {
-    return !bytes_eq(k->inputs, inputs) ||
+    return !bytes_eq(k->inputs, inputs) || j->rec.resumed ||
            (j->rec.error.n && !is_in_future(clock_wall_ns(), k->retry_ns, PAUSE_MAX_NS));
 }
 
@@ -441,6 +501,8 @@ int incremental_update(struct coord *c, struct coord_job *j, struct incremental 
     int rc = check_side(&u, side, msg);
     if (rc == 0)
         rc = prepare(&u, k, who, fresh, found->files);
+    if (rc == -ERR_CORRUPT && j->rec.resumed)
+        rc = errmsg_set(msg, -ERR_CONFIG, "its saved work is incomplete (submit the job again)");
     if (rc == -ERR_TOO_BIG)
         errmsg_set(msg, rc, "input: too many map tasks (kill the job and submit it again)");
     if (rc == 0)

@@ -100,7 +100,7 @@ int job_snapshot_step(struct coord *c, struct coord_job *j)
     if (!j->rec.snapshot || j->rec.state == JOB_COMMITTING)
         return 0;
     int rc;
-    if (j->rec.state == JOB_QUEUED && incremental_has_result(j))
+    if (j->rec.state == JOB_QUEUED && incremental_replaces(j))
         rc = release(c, j);
     else if ((rc = job_snapshot_renew(c, j->rec.snapshot, j->rec.snapshot_name)) != -ERR_NOT_FOUND)
         return rc;

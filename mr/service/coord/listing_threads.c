@@ -4,6 +4,7 @@
 #include <string.h>
 #include "cluster/base/thread.h"
 #include "mr/input_listing.h"
+#include "mr/resume.h"
 #include "mr/service/coord/incremental.h"
 #include "mr/service/coord/job_snapshot.h"
 #include "mr/service/compressed_split.h"
@@ -33,6 +34,7 @@ struct search {
     char mark;                    /* that ends them */
     bool detect;                  /* compression, by the contents */
     bool binary;                  /* input_may_be_binary */
+    bool some_empty;              /* as in struct glob_request */
     bool update;                  /* of an incremental job */
     struct bytes before_snapshot; /* the spec's text, if a search in a snapshot may follow */
     bool incomplete;              /* it may have missed inputs */
@@ -63,7 +65,7 @@ static int list_files(struct search *x)
         .who = &x->who,
         .patterns = x->patterns,
         .time_ms = SEARCH_MS,
-        .some_empty = x->update,
+        .some_empty = x->some_empty,
         .inexact = x->before_snapshot.n > 0,
         .output = x->output,
         .job_dir = x->job_dir,
@@ -210,11 +212,14 @@ static struct search *search_begin(struct coord *c, const struct coord_job *j,
     x->side = g_ptr_array_ref(j->spec->files);
     x->output = j->spec->output ? arena_strdup(&x->arena, j->spec->output) : NULL;
     x->job_dir = j->rec.dir;
-    x->skips_own = j->spec->incremental;
+    /* The files that a resumed job has published are no new items. */
+    x->skips_own =
+        j->spec->incremental || (j->rec.resumed && j->rec.work_dir && !resume_read_output(&j->rec));
     x->split = j->spec->format.kind == FORMAT_FIXED ? 0 : j->spec->split;
     x->by_lines = j->spec->each == EACH_LINE;
     x->mark = format_mark(&j->spec->format);
     x->update = incremental_has_result(j);
+    x->some_empty = incremental_replaces(j);
     x->binary = input_may_be_binary(j->spec);
     x->detect = input_is_detected(j->spec);
     x->result.files = g_array_new(FALSE, FALSE, sizeof(struct glob_file));

@@ -4,6 +4,7 @@
  * of the job's directory, which is then renamed to `out`: one transaction makes all outputs
  * visible. Every step may be repeated, by this coordinator or the next.
  */
+#include "mr/resume.h"
 #include "mr/work_dir.h"
 #include "mr/service/coord/incremental.h"
 #include "mr/service/coord/spares.h"
@@ -149,7 +150,7 @@ static int check_count(const struct coord *c, const struct coord_job *j, struct 
 int coord_publish(struct coord *c, struct coord_job *j)
 {
     struct errmsg msg = {0};
-    bool update = incremental_has_result(j);
+    bool update = incremental_replaces(j);
     int rc = check_count(c, j, &msg);
     if (rc < 0)
         return incremental_fail(c, j, msg.text);
@@ -179,6 +180,8 @@ int coord_publish(struct coord *c, struct coord_job *j)
             coord_untag_destination(c, j);
         return rc;
     }
+    if (spec_is_resumable(j->spec) && coord_skipped(j)) /* Its work directory stays. */
+        incremental_cleanup(c, j);
     j->rec.state = JOB_DONE;
     j->rec.ended_ns = clock_wall_ns();
     rc = coord_store(c, j);

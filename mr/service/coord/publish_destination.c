@@ -17,7 +17,7 @@
  */
 #include "cluster/activity/activity.h"
 #include "mr/work_dir.h"
-#include "mr/destination.h"
+#include "mr/resume.h"
 #include "mr/service/coord/incremental.h"
 #include "mr/service/coord/publish_copy.h"
 #include "mr/service/coord/spares.h"
@@ -130,7 +130,7 @@ static int note_made(struct delivery *d)
 
 static struct result_place place_of(const struct delivery *d, const struct destination *p)
 {
-    return (struct result_place){d->v, &d->who, p, d->j->rec.dir, incremental_has_result(d->j)};
+    return (struct result_place){d->v, &d->who, p, d->j->rec.dir, incremental_replaces(d->j)};
 }
 
 /* Brings the spare up to date, if there is one. It gets the staging name only when it is complete, because a later
@@ -180,8 +180,12 @@ static int stage(struct delivery *d, const struct destination *p)
     return no;
 }
 
-static int check_owner(struct delivery *d)
+/* made: the directory that is about to be published. */
+static int check_owner(struct delivery *d, const struct destination *p, fs_ino made)
 {
+    if (!d->own && spec_is_resumable(d->j->spec) && client_level(d->c->state.client) >= LEVEL_9)
+        return resume_note_output(&d->c->state, d->j->name, &d->j->rec, d->j->version,
+                                  p->existing.ino, made);
     struct job_record now;
     uint64_t version;
     int rc = state_job(&d->c->state, &d->c->arena, d->j->name, &now, &version);
@@ -198,7 +202,7 @@ static int put_aside(struct delivery *d)
     place.spare = spares_other(d->c, d->j, target_of(d));
     int no = result_dir_put_aside(&place, dir, d->name);
     no = no == -EXDEV ? -EEXIST : no;
-    if (no == -EEXIST && incremental_has_result(d->j))
+    if (no == -EEXIST && incremental_replaces(d->j))
         incremental_remove_result(d->v, dir, d->name, &d->who);
     return no == -EEXIST || no == -ENOENT ? 0 : no; /* the user has taken this name */
 }
@@ -270,7 +274,7 @@ static int exchange_copy(struct delivery *d, const struct destination *p, struct
     int no = result_copy_clean(&copy);
     if (no == 0)
         no = make_copy(d, &copy);
-    int rc = check_owner(d);
+    int rc = check_owner(d, p, copy.made);
     if (rc < 0) { /* the job's other hidden directories may be a successor's */
         if (copy.name[0])
             incremental_remove_result(d->v, p->dir, copy.name, &d->who);
@@ -297,7 +301,7 @@ static int exchange(struct delivery *d, const struct destination *p, struct errm
     const struct result_place place = place_of(d, p);
     int moves = d->own ? 1 : result_dir_may_link(&place);
     int no = moves > 0 ? stage(d, p) : moves;
-    int rc = no < 0 ? fail(d, no, msg) : check_owner(d);
+    int rc = no < 0 ? fail(d, no, msg) : check_owner(d, p, d->staged.ino);
     if (rc < 0)
         return rc;
     no = moves ? volume_rename(d->v, d->j->rec.dir, d->name, p->dir, p->name, flags, &d->who)
@@ -310,9 +314,14 @@ static int exchange(struct delivery *d, const struct destination *p, struct errm
 }
 
 /* An incremental job always replaces its previous result. */
-static bool may_replace(const struct delivery *d)
+static int check_destination(const struct delivery *d, const struct destination *p,
+                             struct errmsg *msg)
 {
-    return d->j->spec->overwrite || incremental_has_result(d->j);
+    const struct coord_job *j = d->j;
+    int own = incremental_has_result(j);
+    if (!own && j->rec.resumed)
+        own = resume_owns_output(&d->c->state, d->v, j->name, &j->rec, p, msg);
+    return own < 0 ? own : destination_check(d->v, &d->who, p, own || j->spec->overwrite, msg);
 }
 
 static int find_destination(struct delivery *d, struct destination *ret, struct errmsg *msg)
@@ -355,7 +364,7 @@ static int deliver_once(struct delivery *d, struct errmsg *msg)
     int rc = find_destination(d, &p, msg);
     if (rc < 0)
         return rc;
-    no = incremental_has_result(d->j) ? 0 : result_is_in(d->c, d->j, &p.existing);
+    no = incremental_replaces(d->j) ? 0 : result_is_in(d->c, d->j, &p.existing);
     if (no > 0)
         return finish(d, msg);
     struct result_copy copy = copy_to(d, &p);
@@ -366,7 +375,7 @@ static int deliver_once(struct delivery *d, struct errmsg *msg)
     if (no < 0)
         return fail(d, no, msg);
     p.is_result = !d->own && spares_is_published(d->c, d->j, TARGET_OUTPUT, p.existing.ino);
-    rc = d->own ? 0 : destination_check(d->v, &d->who, &p, may_replace(d), msg);
+    rc = d->own ? 0 : check_destination(d, &p, msg);
     if (rc < 0)
         return rc;
     rc = exchange(d, &p, msg);
@@ -396,7 +405,7 @@ static int deliver(struct delivery *d, struct errmsg *msg)
     d->v = d->c->door->volume;
     d->who = coord_submitter(j);
     hidden_dir_name(hidden, d->own ? "renewed" : "output", j->epoch);
-    if (incremental_has_result(d->j))
+    if (incremental_replaces(d->j))
         g_snprintf(d->begin, sizeof d->begin, "%s-%llx-", hidden,
                    (unsigned long long)j->started_ns);
     else

@@ -16,7 +16,7 @@
 #define COPY_BYTES  KIB(256)
 #define NAMED_BYTES 300 /* of the places in an error */
 
-static uint64_t skipped_by(const struct task_record *t)
+uint64_t coord_skipped_by(const struct task_record *t)
 {
     return t->winner ? counters_get(t->counters, t->n_counters, TASK_SKIPPED_COUNTER, 0) : 0;
 }
@@ -66,7 +66,7 @@ static int gather_tasks(struct gathering *g, const struct state_task *t, uint32_
         char name[SKIPPED_NAME_MAX];
         struct volume_attr attr;
         struct volume_file *f = NULL;
-        if (!skipped_by(&t[i].rec))
+        if (!coord_skipped_by(&t[i].rec))
             continue;
         skipped_file_name(name, (char)t[i].rec.kind, i, t[i].rec.winner);
         no = volume_lookup(g->volume, g->work_dir, name, &attr);
@@ -121,9 +121,9 @@ uint64_t coord_skipped(const struct coord_job *j)
 {
     uint64_t n = 0;
     for (uint32_t i = 0; j->spec->skip_bad && i < j->rec.maps; i++)
-        n += skipped_by(&j->maps[i].rec);
+        n += coord_skipped_by(&j->maps[i].rec);
     for (uint32_t i = 0; j->spec->skip_bad && i < j->rec.reduces; i++)
-        n += skipped_by(&j->reduces[i].rec);
+        n += coord_skipped_by(&j->reduces[i].rec);
     return n;
 }
 
@@ -137,7 +137,7 @@ static int remove_skipped(struct coord *c, const struct coord_job *j)
 
 int coord_publish_skipped(struct coord *c, const struct coord_job *j)
 {
-    if (j->spec->skip_bad && incremental_has_result(j) && !coord_skipped(j))
+    if (j->spec->skip_bad && incremental_replaces(j) && !coord_skipped(j))
         return remove_skipped(c, j);
     GString *places = g_string_new(NULL);
     int no = coord_skipped(j) ? gather(c, j, places) : 0;

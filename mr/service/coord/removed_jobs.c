@@ -5,6 +5,7 @@
 #include <string.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/level.h"
+#include "mr/resume.h"
 #include "mr/stage.h"
 
 #define SWEEP_TICKS 20  /* between two sweeps */
@@ -118,12 +119,29 @@ static int delete_job(const struct sweep *s, struct bytes name)
     return rc ? rc : state_delete_job(&s->c->state, name, version);
 }
 
+/* The rows that `resume` needs go with the directory, even if the job's record stays. 0 or an error. */
+static int delete_saved_work(const struct sweep *s, struct bytes name, fs_ino dir)
+{
+    struct coord *c = s->c;
+    struct job_record j;
+    uint64_t version;
+    int rc = state_job(&c->state, &c->arena, name, &j, &version);
+    if (rc < 0 || j.dir != dir || !j.work_dir || !job_ended(j.state) ||
+        !resume_has_work(&c->state, &j))
+        return rc == -ERR_NOT_FOUND ? 0 : rc;
+    rc = state_delete_rows(&c->state, name, 's', version);
+    j.work_dir = 0;
+    return rc < 0 ? rc : state_put_job(&c->state, name, &j, version);
+}
+
 /* The row goes last, for only it leads to the others. */
 static int sweep_row(struct sweep *s, fs_ino dir, const struct state_pair *row)
 {
     const char *name =
         arena_printf(&s->c->arena, "%.*s", (int)(row->value.n - 8), (const char *)row->value.p + 8);
     int rc = dir_exists(s, dir);
+    if (rc == 0)
+        rc = delete_saved_work(s, bytes_str(name), dir);
     if (rc == 0)
         rc = is_needed(s, name);
     if (rc == 0)

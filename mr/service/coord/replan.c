@@ -7,6 +7,7 @@
 #define CUTS_MAX      256     /* of one plan: each reads the end of a file */
 #define MERGE_TASKS   1024    /* of items: so many are examined for merging, at least */
 #define MERGE_BELOW   32      /* splits */
+#define CHANGED_MAX   4       /* files of a task; more are spread over the slots */
 
 /* A file of the listing. */
 struct input {
@@ -320,14 +321,39 @@ static int add_new_files(struct planner *p)
     return 0;
 }
 
+/* Retains a task of `each: file` with the present versions of its remaining files. */
+static void renew(struct planner *p, uint32_t t)
+{
+    const struct replan_task *old = &p->r->old[t];
+    const uint32_t first = p->out.splits->len;
+    uint32_t changed = 0;
+    for (const struct split_record *s = old->splits; s < old->splits + old->n; s++) {
+        struct input *in = g_hash_table_lookup(p->by_path, &s->path);
+        changed += in && !(input_named(p, s) && is_current(p, in, s));
+    }
+    for (uint32_t i = 0; i < old->n && changed <= CHANGED_MAX; i++) {
+        struct input *in = g_hash_table_lookup(p->by_path, &old->splits[i].path);
+        if (!in || in->retained)
+            continue;
+        in->retained = true;
+        g_array_append_vals(p->out.splits, split_at(p->fresh, in->first), 1);
+    }
+    end_task(&p->out, first, t + 1);
+}
+
 /* Gives up the small tasks among the last `merged`. False: the plan has too many tasks. */
 static bool build_items(struct planner *p, uint32_t merged)
 {
     const struct replan *r = p->r;
     begin_plan(p);
-    for (uint32_t t = 0; t < r->n_old; t++)
-        if ((t + merged < r->n_old || r->old[t].n >= MERGE_BELOW) && can_retain(p, &r->old[t]))
+    for (uint32_t t = 0; t < r->n_old; t++) {
+        if (!r->old[t].n || (t + merged >= r->n_old && r->old[t].n < MERGE_BELOW))
+            continue;
+        if (r->takes_over && r->spec->each == EACH_FILE)
+            renew(p, t);
+        else if (can_retain(p, &r->old[t]))
             retain(p, t);
+    }
     if (r->spec->each == EACH_LINE)
         add_uncovered(p);
     else if (add_new_files(p) < 0)
@@ -369,6 +395,24 @@ void replan(const struct replan *r, const struct plan *fresh, struct plan *ret)
 }
 
 /* --- task numbers ----------------------------------------------------------------------------- */
+
+bool replan_is_in_order(const struct plan *p, const uint32_t *numbers,
+                        const struct glob_file *files, size_t n_files)
+{
+    g_autoptr(GArray) tasks = g_array_new(FALSE, TRUE, sizeof(struct plan_task));
+    size_t file = 0;
+    for (uint32_t t = 0; t < p->tasks->len; t++) {
+        g_array_set_size(tasks, MAX(tasks->len, numbers[t] + 1));
+        g_array_index(tasks, struct plan_task, numbers[t]) = *task_at(p, t);
+    }
+    for (guint t = 0; t < tasks->len; t++) {
+        const struct plan_task *task = &g_array_index(tasks, struct plan_task, t);
+        for (uint32_t i = task->first; i < task->first + task->n; i++)
+            while (file < n_files && !bytes_eq(split_at(p, i)->path, bytes_str(files[file].path)))
+                file++;
+    }
+    return file < n_files;
+}
 
 void replan_number(const struct plan *p, uint32_t n_old, uint32_t *numbers)
 {

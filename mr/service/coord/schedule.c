@@ -31,7 +31,8 @@ static struct assign_worker *find_workers(struct coord *c, unsigned *ret_n)
         };
         for (guint k = 0; k < c->attempts->len; k++)
             w[n].running += g_array_index(c->attempts, struct coord_attempt, k).node == from->node;
-        n += life == WORKER_ALIVE || w[n].called;
+        w[n].silent = life == WORKER_UNKNOWN && !w[n].called;
+        n += life != WORKER_DEAD;
     }
     *ret_n = n;
     return w;
@@ -58,7 +59,7 @@ static uint64_t open_slots(const struct coord *c, struct assign_worker *w, unsig
     uint64_t all = 0;
     for (unsigned i = 0; i < n; i++) {
         uint32_t most = most_running(coord_worker_of(c, w[i].node)->slots, kind);
-        w[i].free = w[i].called ? 0 : most - MIN(most, w[i].running);
+        w[i].free = w[i].called || w[i].silent ? 0 : most - MIN(most, w[i].running);
         all += w[i].free;
     }
     return all;

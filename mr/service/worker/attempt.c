@@ -102,6 +102,8 @@ static int attempt_make_scratch(struct attempt *a)
     int rc = no ? 0 : attempt_side_inputs(a);
     if (rc == 0 && !no)
         rc = attempt_extra_dir(a);
+    if (rc == 0 && !no)
+        rc = attempt_load_journal(a);
     if (rc == 0 && !no && a->who.change &&
         chown(a->scratch, a->who.reads.uid, a->who.reads.gid) < 0)
         no = errno;
@@ -253,7 +255,7 @@ static int attempt_run(struct attempt *a)
         rc = a->kind == TASK_MAP ? attempt_run_map(a) : attempt_run_reduce(a);
     if (rc == 0)
         rc = attempt_extra(a);
-    return rc;
+    return attempt_store_journal(a, rc);
 }
 
 /* --- reporting -------------------------------------------------------------------------------- */
@@ -343,7 +345,7 @@ static void attempt_remove_output(struct attempt *a)
 static void attempt_clean_up(struct attempt *a, bool keep)
 {
     attempt_leave(a);
-    if (!keep && a->spill)
+    if (a->spill && (!keep || a->end.state != ATTEMPT_WON))
         unlink(a->spill);
     if (!keep && (a->out_name || a->n_extra) && a->door)
         attempt_remove_output(a);
@@ -354,6 +356,7 @@ static void attempt_clean_up(struct attempt *a, bool keep)
 static void attempt_forget_task(struct attempt *a)
 {
     spec_destroy(TAKE(a->spec));
+    attempt_forget_journal(a);
     g_array_set_size(a->counters, 0);
     g_ptr_array_set_size(a->missing, 0);
     g_byte_array_set_size(a->skipped, 0);
@@ -397,7 +400,7 @@ static void attempt_do_task(struct attempt *a)
         service_log(a->s, LOG_INFO, "attempt failed job=%s task=%s attempt=%u reason=\"%s\"",
                     a->job, a->name, a->number, a->msg.text);
     /* A win that may have been recorded must keep its files; the end of the job removes them. */
-    attempt_clean_up(a, rc == 0 && reported != REPORT_VOID);
+    attempt_clean_up(a, (rc == 0 || a->journal.saved) && reported != REPORT_VOID);
     attempt_forget_task(a);
 }
 

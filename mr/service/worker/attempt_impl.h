@@ -4,10 +4,21 @@
 
 #include <sys/types.h>
 #include "mr/service/worker/attempt.h"
+#include "mr/service/journal_rows.h"
 #include "mr/service/ranking.h"
 #include "mr/service/task_state.h"
 #include "mr/source.h"
 #include "mr/stage.h"
+
+/* What an attempt of `each` knows of its items. {0}: it keeps no journal. */
+struct attempt_journal {
+    struct journal *earlier; /* what it may take over; while the task runs, only the feeder uses it */
+    GHashTable *stored;      /* the files of $MR_OUT: struct journal_file by its name, in the arena */
+    struct enc report;       /* of TASK_JOURNAL */
+    bool complete;           /* All of that has come, and all output so far is stored. */
+    uint64_t output_bytes;   /* before compression */
+    bool saved;              /* The next attempt needs its files, even if it has failed. */
+};
 
 struct attempt {
     struct mr_service *s;
@@ -50,6 +61,7 @@ struct attempt {
     struct input_shm *shm;    /* for all tasks of the slot; or NULL */
     char *spill;              /* its path (map) */
     GArray *counters;         /* of struct counter; names in the arena */
+    struct attempt_journal journal;
     struct attempt_end end;
     struct errmsg msg;
     char *out_name; /* of the private file in the work directory; NULL: none made */
@@ -141,7 +153,16 @@ NODISCARD int attempt_extra(struct attempt *a);
 /* Stores the files below `name` in the scratch directory as part of $MR_OUT, and removes that tree. The task may
  * still be running. */
 NODISCARD int attempt_extra_from(struct attempt *a, const char *name);
+/* Makes files of earlier attempts part of its $MR_OUT, by hard links. */
+NODISCARD int attempt_extra_adopt(struct attempt *a, const struct journal_file *files, size_t n);
 void attempt_remove_extra(struct attempt *a);
+
+/* journal_load.c. Fills a->journal, if the task needs one, and writes it to the scratch directory. The user must not
+ * own that yet. */
+NODISCARD int attempt_load_journal(struct attempt *a);
+void attempt_forget_journal(struct attempt *a);
+/* journal_store.c. rc is the outcome of the attempt so far; returns the final one. */
+NODISCARD int attempt_store_journal(struct attempt *a, int rc);
 
 /* store_skipped.c. Stores a->skipped; must precede the report that the attempt has won. */
 NODISCARD int attempt_store_skipped(struct attempt *a);
@@ -227,7 +248,7 @@ struct output {
     uint8_t *p;
     size_t n;
     uint64_t off, lines;
-    bool has_data;
+    uint64_t added; /* bytes, before compression */
     struct format_scan scan; /* where it is among them */
     int error;               /* negative errno, sticky; -EFBIG: it exceeds `disk` */
 };

@@ -87,3 +87,61 @@ void compressor_close(struct compressor *k)
     }
     g_free(k);
 }
+
+/* --- reading back ----------------------------------------------------------------------------- */
+
+struct expander {
+    void (*put)(void *ctx, const uint8_t *p, size_t n);
+    void *ctx;
+    ZSTD_DCtx *zst; /* NULL: it is gzip */
+    struct inflate_state gz;
+    uint8_t out[KIB(64)];
+};
+
+struct expander *expander_create(enum compression how,
+                                 void (*put)(void *ctx, const uint8_t *p, size_t n), void *ctx)
+{
+    struct expander *x = g_new0(struct expander, 1);
+    x->put = put;
+    x->ctx = ctx;
+    x->zst = how == COMPRESSION_ZST ? ZSTD_createDCtx() : NULL;
+    isal_inflate_init(&x->gz);
+    x->gz.crc_flag = ISAL_GZIP;
+    return x;
+}
+
+static int expand_zst(struct expander *x, ZSTD_inBuffer in)
+{
+    for (;;) {
+        ZSTD_outBuffer out = {x->out, sizeof x->out, 0};
+        const size_t left = ZSTD_decompressStream(x->zst, &out, &in);
+        if (ZSTD_isError(left))
+            return -ERR_CORRUPT;
+        x->put(x->ctx, x->out, out.pos);
+        if (!left || (in.pos == in.size && out.pos < out.size))
+            return !left;
+    }
+}
+
+int expander_write(struct expander *x, const uint8_t *p, size_t n)
+{
+    if (x->zst)
+        return expand_zst(x, (ZSTD_inBuffer){p, n, 0});
+    x->gz.next_in = (uint8_t *)(uintptr_t)p;
+    x->gz.avail_in = (uint32_t)n;
+    do {
+        x->gz.next_out = x->out;
+        x->gz.avail_out = sizeof x->out;
+        if (isal_inflate(&x->gz) != ISAL_DECOMP_OK)
+            return -ERR_CORRUPT;
+        x->put(x->ctx, x->out, sizeof x->out - x->gz.avail_out);
+    } while (x->gz.block_state != ISAL_BLOCK_FINISH && (x->gz.avail_in || !x->gz.avail_out));
+    return x->gz.block_state == ISAL_BLOCK_FINISH;
+}
+
+void expander_destroy(struct expander *x)
+{
+    if (x)
+        ZSTD_freeDCtx(x->zst);
+    g_free(x);
+}

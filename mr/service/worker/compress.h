@@ -7,6 +7,7 @@
  */
 #pragma once
 
+#include "cluster/base/err.h"
 #include "mr/base/compression.h"
 
 struct compressor;
@@ -16,3 +17,11 @@ struct compressor *compressor_create(enum compression how,
 void compressor_write(struct compressor *k, const uint8_t *p, size_t n);
 /* Flushes the stream and frees the compressor. */
 void compressor_close(struct compressor *k);
+
+/* Reads such a stream back. `put` receives the original bytes. */
+struct expander;
+struct expander *expander_create(enum compression how,
+                                 void (*put)(void *ctx, const uint8_t *p, size_t n), void *ctx);
+/* 1: the stream has ended, and its checksum is right. 0: more must follow. -ERR_CORRUPT. */
+NODISCARD int expander_write(struct expander *x, const uint8_t *p, size_t n);
+void expander_destroy(struct expander *x); /* accepts NULL */

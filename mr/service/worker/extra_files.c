@@ -14,21 +14,24 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "cluster/base/clock.h"
+#include "cluster/base/fd.h"
+#include "fs/link.h"
 #include "mr/destination.h"
 #include "mr/parallel.h"
 #include "mr/task/taskio.h"
 
-#define CHUNK      MIB(1)
-#define PATH_BYTES 4000 /* with BATCH within one value */
-#define BATCH      64   /* files that are open at a time */
-#define REMOVE_MS  2000
+#define CHUNK          MIB(1)
+#define PATH_BYTES     4000 /* with BATCH within one value */
+#define BATCH          64   /* files that are open at a time */
+#define REMOVE_MS      2000
+#define REMEMBERED_MAX 1000000 /* files; the items with further ones are not saved */
 
 struct extra {
     struct attempt *a;
     uint64_t bytes;
     unsigned n;
     struct pending_file {
-        int fd;
+        int fd; /* -1: an earlier attempt has stored it, as `ino` */
         char *path;
         bool executable;
         uint64_t size;
@@ -97,6 +100,11 @@ static int store_file(void *extra, size_t i)
     struct volume_attr attr;
     struct volume_file *to;
     g_autofree char *name = stored_name(a, a->n_extra + (guint)i);
+    if (f->fd < 0) {
+        f->error = volume_link_within_quota(a->door->volume, f->ino, a->rec.work_dir, name,
+                                            &a->who.owner, &attr);
+        return f->error;
+    }
     f->error = volume_create(a->door->volume, a->rec.work_dir, name, &a->who.owner,
                              f->executable ? 0755 : 0644, O_WRONLY, &to, &attr);
     if (f->error < 0)
@@ -128,10 +136,21 @@ static int list_batch(const struct extra *x)
 static void drop_batch(struct extra *x)
 {
     for (unsigned i = 0; i < x->n; i++) {
-        close(x->batch[i].fd);
+        close_fd(&x->batch[i].fd);
         g_free(x->batch[i].path);
     }
     x->n = 0;
+}
+
+/* The journal finds files by their names, so a clash cannot wait until the result is published. */
+static int remember(struct attempt *a, const struct pending_file *f)
+{
+    struct journal_file *stored = arena_array(&a->arena, 1, sizeof *stored);
+    *stored = (struct journal_file){arena_copy(&a->arena, bytes_str(f->path)), f->ino, f->size};
+    if (g_hash_table_insert(a->journal.stored, &stored->name, stored))
+        return 0;
+    a->end.fatal = true;
+    return attempt_failed(a, -ERR_EXISTS, "MR_OUT/%s " TASK_WRITTEN_TWICE, f->path);
 }
 
 static int store_batch(struct extra *x)
@@ -144,6 +163,9 @@ static int store_batch(struct extra *x)
         if (x->batch[i].error == no)
             rc = attempt_failed(a, -ERR_FAILED, "storing MR_OUT/%s: %s", x->batch[i].path,
                                 strerror(-no));
+    for (unsigned i = 0; i < x->n && rc == 0 && a->journal.stored && a->n_extra <= REMEMBERED_MAX;
+         i++)
+        rc = remember(a, &x->batch[i]);
     drop_batch(x);
     return rc;
 }
@@ -259,12 +281,27 @@ int attempt_extra_from(struct attempt *a, const char *name)
     drop_batch(&x);
     close(fd);
     remove_tree_in(a->scratch, name);
+    a->journal.complete &= rc == 0;
     return rc;
 }
 
 int attempt_extra(struct attempt *a)
 {
     return a->has_extra_dir && !a->sampling ? attempt_extra_from(a, TASK_OUT_DIR) : 0;
+}
+
+int attempt_extra_adopt(struct attempt *a, const struct journal_file *files, size_t n)
+{
+    struct extra x = {.a = a};
+    int rc = 0;
+    for (size_t i = 0; i < n && rc == 0; i++) {
+        char *path = g_strndup((const char *)files[i].name.p, files[i].name.n);
+        x.batch[x.n++] =
+            (struct pending_file){-1, path, .size = files[i].size, .ino = files[i].ino};
+        if (x.n == BATCH || i + 1 == n)
+            rc = store_batch(&x);
+    }
+    return rc;
 }
 
 struct removal {

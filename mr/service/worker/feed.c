@@ -54,6 +54,20 @@ static bool is_pinned(const struct feeder *f, const struct split_record *s,
     return attempt_has_pinned(f->a, s, now, f->a->spec->each == EACH_FILE || f->container);
 }
 
+/* A file that was replaced is no deleted item: an incremental job must not publish a result without it. */
+static bool is_deleted_item(const struct feeder *f, const struct split_record *s)
+{
+    if (!f->a->spec->each || f->a->spec->stage || volume_snapshot(f->volume))
+        return false;
+    struct volume_attr attr;
+    int no = volume_getattr(f->volume, s->ino, &attr);
+    if (no == 0 ? attr.nlink > 0 : no != -ENOENT && no != -ESTALE)
+        return false;
+    g_autofree char *path = g_strndup((const char *)s->path.p, s->path.n);
+    no = volume_resolve(f->volume, &f->a->who.reads, path, false, &attr);
+    return no == -ENOENT || no == -ENOTDIR;
+}
+
 /* The file must still be what was planned, and the job's user allowed to read it. */
 static int check_input(struct feeder *f, const struct split_record *s)
 {
@@ -343,6 +357,17 @@ static int feed_opened(struct feeder *f, uint32_t i)
     return rc ? rc : check_input(f, s); /* nothing else may have been read in between */
 }
 
+static int announce_item(struct feeder *f, const struct split_record *s, enum task_item how)
+{
+    const struct item_key key = item_key_of_file(s);
+    struct enc e CLEANUP(enc_finish) = {0};
+    enc_u8(&e, (uint8_t)how);
+    enc_raw(&e, &key, sizeof key);
+    enc_u64(&e, s->size);
+    enc_raw(&e, s->path.p, s->path.n);
+    return feed_frame(f, TASK_ITEM, e.p, e.n);
+}
+
 static int feed_segment(struct feeder *f, uint32_t i)
 {
     struct source from CLEANUP(source_close) = {0};
@@ -352,10 +377,27 @@ static int feed_segment(struct feeder *f, uint32_t i)
         return feed_input_error(f, s, -no);
     f->volume = from.v;
     f->container = false;
-    int rc = read_small(f, s) ? feed_file(f, NULL, i) : feed_opened(f, i);
+    const bool small = read_small(f, s);
+    if ((!small || !f->attr.nlink) && is_deleted_item(f, s))
+        return f->a->spec->incremental ? 0 : announce_item(f, s, TASK_ITEM_DELETED);
+    int rc = small ? feed_file(f, NULL, i) : feed_opened(f, i);
+    if (rc < 0 && is_deleted_item(f, s)) /* The next attempt goes on without it. */
+        f->changed = false;
     if (rc == 0 && f->in_segment && !goes_on(f, i + 1))
         rc = feed_frame(f, TASK_SEGMENT_END, NULL, 0);
     return rc;
+}
+
+/* The file of an item that needs no further run is not read. */
+static int feed_input(struct feeder *f, uint32_t i)
+{
+    if (!f->a->journal.earlier || f->a->spec->each != EACH_FILE)
+        return feed_segment(f, i);
+    const struct item_key key = item_key_of_file(&f->splits[i]);
+    const struct journal_entry *x = journal_claim(f->a->journal.earlier, &key);
+    const bool saved = x && x->state != ITEM_FAILED;
+    int rc = announce_item(f, &f->splits[i], saved ? TASK_ITEM_SAVED : TASK_ITEM_FOLLOWS);
+    return rc || saved ? rc : feed_segment(f, i);
 }
 
 static int feed_all(struct feeder *f)
@@ -372,7 +414,7 @@ static int feed_all(struct feeder *f)
     for (uint32_t i = 0; i < f->a->bounds.n && rc == 0; i++)
         rc = feed_frame(f, TASK_BOUND, f->a->bounds.keys[i].p, f->a->bounds.keys[i].n);
     for (uint32_t i = 0; i < f->n_splits && rc == 0 && !attempt_stopped(f->a); i++)
-        rc = feed_segment(f, i);
+        rc = feed_input(f, i);
     g_free(TAKE(f->buf));
     g_free(TAKE(f->small));
     for (guint i = 0; f->runs && i < f->runs->len && rc == 0; i++) {

@@ -64,7 +64,7 @@ void output_add(struct output *o, const uint8_t *p, size_t n)
     if (!output_is_counted_by_task(o->a))
         (void)format_scan(&o->a->spec->records, &o->scan, p, n);
     o->lines = o->scan.records;
-    o->has_data |= n > 0;
+    o->added += n;
     if (o->compressor)
         compressor_write(o->compressor, p, n);
     else
@@ -77,7 +77,7 @@ int output_close(struct output *o)
         return 0;
     if (o->compressor)
         compressor_close(TAKE(o->compressor));
-    if (o->a->spec->each && !o->has_data) /* An empty part is left out, so it needs no frame. */
+    if (o->a->spec->each && !o->added) /* An empty part is left out, so it needs no frame. */
         o->n = 0;
     write_out(o);
     if (!o->error)

@@ -23,6 +23,7 @@
 #define PIPE_BYTES (1 << 20)
 #define READ_BYTES KIB(256)
 #define GRACE_MS   10000 /* for the task's reaper, which needs some milliseconds (reaper.h) */
+#define REPORT_MAX (4 * JOURNAL_BYTES_MAX) /* with the items that the task has taken over */
 #define SCANS      8     /* of a silent task's directory within its timeout */
 
 enum { IN, OUT, ERR, STATUS, N_PIPES };
@@ -222,6 +223,9 @@ static void take_frame(struct process *p, enum task_frame type, struct bytes b)
     } else if (type == TASK_BATCH && a->has_extra_dir && !p->batch_error) {
         p->batch_error = attempt_extra_from(a, TASK_BATCH_DIR);
         attempt_touch(a);
+    } else if (type == TASK_JOURNAL && a->journal.report.n < REPORT_MAX) {
+        enc_raw(&a->journal.report, b.p, b.n);
+        a->journal.complete = !b.n;
     } else if (type == TASK_COUNTER && b.n > 8) {
         attempt_count(a, bytes_of(b.p + 8, b.n - 8), get_le64(b.p), false);
     } else if (type == TASK_DONE && b.n == 8) {
@@ -270,7 +274,10 @@ static int process_drain(struct process *p, int which)
     }
     if (which == OUT) {
         attempt_touch(p->a);
-        if (p->has_output)
+        /* A map that feeds reduces prints only what it saves for its next attempt. */
+        if (p->a->journal.earlier && !p->out.file && !p->out.error)
+            p->out.error = output_open(&p->out, p->a);
+        if (p->out.file)
             output_add(&p->out, p->buf, (size_t)k);
     } else if (which == ERR) {
         stderr_log_add(&p->log, p->buf, (size_t)k);
@@ -506,6 +513,8 @@ int attempt_process(struct attempt *a, const struct split_record *splits, uint32
     if (output_is_counted_by_task(a))
         p.out.lines = a->records_out;
     a->end.out_bytes = p.out.off;
+    a->journal.output_bytes = p.out.added;
+    a->journal.complete &= !p.out.error && !p.batch_error && !p.killed_ms;
     a->end.records_in = a->records_in;
     a->end.records_out = p.has_output ? p.out.lines : a->records_out;
     if (rc == 0)

@@ -9,7 +9,7 @@
 #include "mr/base/stage_warnings.h"
 #include "mr/task/io/item_file.h"
 #include "mr/task/process/file_command.h"
-#include "mr/task/process/item_output.h"
+#include "mr/task/process/item_journal.h"
 #include "mr/task/process/run_dir.h"
 #include "mr/task/process/skip.h"
 
@@ -25,8 +25,11 @@ struct items {
     struct run_dir dir;
     struct item_output output;
     struct item_file file, next;
-    bool fetch_due; /* the input is at the segment of `next` */
-    int empty;      /* the standard input of commands; -1 before the first run */
+    struct item_key file_key, next_key;
+    struct item_journal journal;
+    uint64_t deferred; /* items */
+    bool fetch_due;    /* the input is at the segment of `next` */
+    int empty;         /* the standard input of commands; -1 before the first run */
     sigset_t timeout;
 };
 
@@ -35,6 +38,7 @@ struct item {
     struct item_file *file; /* NULL: it is a line */
     struct bytes line;
     uint64_t offset; /* of the line; or PLACE_UNKNOWN */
+    struct item_key key;
 };
 
 struct items *items_create(struct input *in, const struct item_sink *sink, uint64_t *bytes_in)
@@ -42,6 +46,7 @@ struct items *items_create(struct input *in, const struct item_sink *sink, uint6
     struct items *x = g_new(struct items, 1);
     *x = (struct items){.t = in->t, .in = in, .sink = *sink, .output.t = in->t, .empty = -1};
     x->bytes_in = bytes_in;
+    x->journal.t = x->t;
     run_dir_init(&x->dir, x->t);
     if (x->t->spec->each == EACH_FILE && strstr(x->t->spec->map.text, "${2%%."))
         remarks_add(
@@ -58,11 +63,17 @@ void items_destroy(struct items *x)
     if (!x)
         return;
     run_dir_finish(&x->dir);
+    item_journal_close(&x->journal);
     item_output_finish(&x->output);
     item_file_finish(&x->file);
     item_file_finish(&x->next);
     close_fd(&x->empty);
     g_free(x);
+}
+
+int items_begin(struct items *x)
+{
+    return item_journal_open(&x->journal);
 }
 
 /* --- one run: -ERR_FAILED is the item's failure, and any other error the task's ---------------- */
@@ -177,6 +188,8 @@ static int run_once(struct items *x, const struct item *item)
 
 static int check_item(struct task *t, const struct item *item)
 {
+    if (item->file && !item->file->path)
+        return errmsg_set(&t->msg, -ERR_FAILED, "input changed: the file was deleted");
     if (item->file && item->file->size > t->spec->disk)
         return errmsg_set(&t->msg, -ERR_FAILED, "the input exceeds %" PRIu64 " MiB%s",
                           t->spec->disk >> 20, task_limit(SIGXFSZ));
@@ -204,18 +217,33 @@ static void forget_failure(struct task *t)
     t->signal = 0;
 }
 
-/* hopeless: it has had all its tries. */
-static int give_up(struct items *x, const struct item *item, bool hopeless)
+static int skip(struct items *x, const struct item *item, const struct journal_entry *entry)
+{
+    g_autofree char *reason = g_strndup((const char *)entry->reason.p, entry->reason.n);
+    remarks_add(&x->t->remarks, REMARK_WARNING, TOPIC_ALL_SKIPPED, "%s",
+                "every item failed and was skipped (see the stderr of the tasks)");
+    item_journal_add(&x->journal, entry);
+    return skip_item(x->t, item->path, item->offset, reason, entry->message);
+}
+
+/* hopeless: another node would not help, or it has had all its tries. */
+static int give_up(struct items *x, const struct item *item, struct journal_entry entry,
+                   bool hopeless)
 {
     struct task *t = x->t;
     g_autofree char *text = describe_failure(t, item);
     if (!t->spec->skip_bad) {
+        entry.runs = 0; /* Each attempt has all tries. */
+        item_journal_add(&x->journal, &entry);
         t->fatal = hopeless;
         return errmsg_set(&t->msg, -ERR_FAILED, "%s", text);
     }
     (void)fprintf(stderr, "raftfs-task: %s\n", text); /* This shows whose messages precede it. */
-    remarks_add(&t->remarks, REMARK_WARNING, TOPIC_ALL_SKIPPED, "%s",
-                "every item failed and was skipped (see the stderr of the tasks)");
+    if (!hopeless && x->journal.other_nodes) {
+        item_journal_add(&x->journal, &entry);
+        x->deferred++;
+        return 0;
+    }
     g_autoptr(GString) why = g_string_new(NULL), message = g_string_new(NULL);
     escape_field(why, bytes_str(t->msg.text));
     if (item->file)
@@ -224,7 +252,10 @@ static int give_up(struct items *x, const struct item *item, bool hopeless)
         escape_field(message, item->line);
     else
         g_string_append_len(message, (const char *)item->line.p, (gssize)item->line.n);
-    return skip_item(t, item->path, item->offset, why->str, bytes_of(message->str, message->len));
+    entry.state = ITEM_SKIPPED;
+    entry.reason = bytes_of(why->str, why->len);
+    entry.message = bytes_of(message->str, message->len);
+    return skip(x, item, &entry);
 }
 
 static void report_success(struct items *x, bool wrote_files)
@@ -240,30 +271,45 @@ static void report_success(struct items *x, bool wrote_files)
                     x->t->spec->each == EACH_FILE ? "\"$2\"" : "$MR_OUT");
 }
 
-static int keep(struct items *x, const struct item *item)
+/* Passes on the output of the run that has just succeeded, or that of an earlier attempt. */
+static int keep(struct items *x, const struct item *item, struct journal_entry entry)
 {
+    const bool saved = entry.state == ITEM_DONE;
     x->sink.begin(x->sink.ctx, item->path);
-    const uint64_t earlier_files = x->dir.files;
-    int rc = run_dir_keep(&x->dir);
-    report_success(x, x->dir.files > earlier_files);
+    int rc = saved ? item_journal_replay(&x->journal, &entry, &x->output) : run_dir_keep(&x->dir);
+    if (!saved)
+        entry.files = enc_view(&x->dir.kept);
+    report_success(x, entry.files.n > 0);
     if (rc == 0)
         rc = item_output_keep(&x->output, x->sink.take, x->sink.ctx);
     if (rc == 0)
         rc = x->sink.end(x->sink.ctx);
-    return rc < 0 ? rc : run_dir_send_batch(&x->dir);
+    if (rc == 0)
+        rc = item_journal_add_done(&x->journal, entry, &x->output);
+    if (rc == 0)
+        rc = run_dir_send_batch(&x->dir);
+    if (rc < 0) /* The output may have a part of the item, so it does not fit the journal. */
+        item_journal_close(&x->journal);
+    return rc;
 }
 
 static int try_item(struct items *x, const struct item *item)
 {
+    struct journal_entry entry = item_journal_claim(&x->journal, &item->key);
+    if (entry.state != ITEM_FAILED)
+        return entry.state == ITEM_DONE ? keep(x, item, entry) : skip(x, item, &entry);
     if (check_item(x->t, item) < 0)
-        return give_up(x, item, true);
-    for (unsigned runs = 1;; runs++) {
+        return give_up(x, item, entry, true);
+    const uint32_t tries = x->t->spec->tries, nodes = x->journal.other_nodes + 1;
+    const uint32_t last_here = entry.runs + (tries - MIN(entry.runs, tries) + nodes - 1) / nodes;
+    for (;;) {
         int rc = run_once(x, item);
+        if (rc == -ERR_NOT_FOUND) /* If another node has the program, `status` names this one. */
+            item_journal_add(&x->journal, &entry);
         if (rc != -ERR_FAILED)
-            return rc < 0 ? rc : keep(x, item);
-        bool hopeless = runs == x->t->spec->tries;
-        if (hopeless || (item->file && !item_file_is_intact(item->file)))
-            return give_up(x, item, hopeless);
+            return rc < 0 ? rc : keep(x, item, entry);
+        if (++entry.runs >= last_here || (item->file && !item_file_is_intact(item->file)))
+            return give_up(x, item, entry, entry.runs >= tries);
         forget_failure(x->t);
     }
 }
@@ -295,9 +341,10 @@ int items_take_attributes(struct items *x, size_t n)
     return rc;
 }
 
-int items_end(struct items *x)
+static int run_fetched(struct items *x)
 {
-    const struct item item = {.path = x->file.path, .file = &x->file, .offset = PLACE_UNKNOWN};
+    const struct item item = {
+        .path = x->file.path, .file = &x->file, .offset = PLACE_UNKNOWN, .key = x->file_key};
     int rc = item.path ? run_item(x, &item) : 0;
     item_file_finish(&x->file);
     return rc;
@@ -306,12 +353,34 @@ int items_end(struct items *x)
 static int take_file(struct items *x)
 {
     x->fetch_due = true;
-    int rc = items_end(x);
+    int rc = run_fetched(x);
     if (rc == 0)
         rc = fetch_next(x);
     x->file = x->next;
+    x->file_key = x->next_key;
     x->next = (struct item_file){0};
     return rc;
+}
+
+int items_take_announcement(struct items *x, size_t n)
+{
+    g_autofree uint8_t *frame = g_malloc0(n + 1);
+    int rc = task_read_body(x->t, frame, n);
+    struct dec d = dec_of(bytes_of(frame, n));
+    const enum task_item how = (enum task_item)dec_u8(&d);
+    const struct bytes key = dec_raw(&d, sizeof x->next_key);
+    const uint64_t size = dec_u64(&d);
+    if (rc < 0 || !key.p || !dec_ok(&d))
+        return rc < 0 ? rc : errmsg_set(&x->t->msg, -ERR_INVALID, "an item of %zu bytes", n);
+    memcpy(&x->next_key, key.p, key.n);
+    if (how == TASK_ITEM_FOLLOWS)
+        return 0;
+    struct item_file absent = {0};
+    const struct item item = {(const char *)d.p, &absent, .offset = PLACE_UNKNOWN,
+                              .key = x->next_key};
+    *x->bytes_in += how == TASK_ITEM_SAVED ? size : 0;
+    rc = run_fetched(x);
+    return rc < 0 ? rc : run_item(x, &item);
 }
 
 /* --- lines ------------------------------------------------------------------------------------ */
@@ -328,6 +397,7 @@ static int not_lines(struct items *x, const char *what)
 static int run_line(struct items *x, struct bytes line, uint64_t at)
 {
     const uint64_t offset = x->t->first == PLACE_UNKNOWN ? PLACE_UNKNOWN : x->t->first + at;
+    const struct item_key key = item_key_of(bytes_str(x->in->path), line);
     if (offset == 0 && format_has_utf16_mark(line))
         return not_lines(x, "UTF-16");
     if (offset == 0 && bytes_has_prefix(line, bytes_str(UTF8_BOM)))
@@ -336,7 +406,8 @@ static int run_line(struct items *x, struct bytes line, uint64_t at)
     line.n -= has_cr;
     if (offset == 0 && has_cr && memchr(line.p, '\r', line.n))
         return not_lines(x, "text whose lines end with CR alone");
-    return run_item(x, &(struct item){.path = x->in->path, .line = line, .offset = offset});
+    return run_item(
+        x, &(struct item){.path = x->in->path, .line = line, .offset = offset, .key = key});
 }
 
 /* The input ends its last line (input.h). */
@@ -366,4 +437,16 @@ static int take_lines(struct items *x)
 int items_take_segment(struct items *x)
 {
     return x->t->spec->each == EACH_FILE ? take_file(x) : take_lines(x);
+}
+
+int items_end(struct items *x, int rc)
+{
+    if (rc == 0)
+        rc = run_fetched(x);
+    const bool defers = rc == 0 && x->deferred;
+    item_journal_send(&x->journal, defers);
+    if (!defers)
+        return rc;
+    return errmsg_set(&x->t->msg, -ERR_FAILED, "%" PRIu64 " items have failed on this node",
+                      x->deferred);
 }

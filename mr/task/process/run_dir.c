@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
+#include "mr/base/journal.h"
 #include "mr/base/remove_tree.h"
 #include "mr/base/walk_files.h"
 
@@ -33,6 +34,7 @@ void run_dir_finish(struct run_dir *d)
 {
     g_hash_table_unref(TAKE(d->permanent));
     g_free(TAKE(d->base));
+    enc_finish(&d->kept);
 }
 
 static int move_side_inputs(const struct run_dir *d)
@@ -171,6 +173,7 @@ static int keep_file(void *run_dir, const struct walked_file *f)
         d->t->fatal = true;
         return errmsg_set(&d->t->msg, -ERR_EXISTS, "MR_OUT/%s " TASK_WRITTEN_TWICE, f->name);
     }
+    enc_journal_file(&d->kept, &(struct journal_file){bytes_str(f->name)});
     d->files++;
     d->bytes += (uint64_t)f->stat->st_size;
     return g_mkdir_with_parents(parent, 0700) < 0 || rename(f->path, to) < 0 ? io_error(d, to) : 0;
@@ -178,6 +181,7 @@ static int keep_file(void *run_dir, const struct walked_file *f)
 
 int run_dir_keep(struct run_dir *d)
 {
+    enc_reset(&d->kept);
     return walk_files(RUN_DIR_OUT, keep_file, d, &d->t->msg);
 }
 

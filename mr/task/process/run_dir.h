@@ -23,6 +23,7 @@ struct run_dir {
     char *base;            /* how commands reach the task's directory */
     GHashTable *permanent; /* the names in it that no run has made */
     uint64_t files, bytes; /* in TASK_OUT_DIR */
+    struct enc kept;       /* the files of the last run_dir_keep, as in mr/base/journal.h */
 };
 
 void run_dir_init(struct run_dir *d, struct task *t);

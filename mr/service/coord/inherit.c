@@ -1,0 +1,181 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mr/service/coord/inherit.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include "mr/service/coord/coord_plan.h"
+#include "mr/service/journal_rows.h"
+
+#define CHUNK        KIB(256) /* A longer line cannot be an argument. */
+#define OLD_ROWS_MAX 1000
+
+struct estate {
+    const struct inheritance *x;
+    struct arena arena;
+    struct journal *all;
+    GHashTable *by_path; /* item_key.path as struct bytes -> GPtrArray of entries; only for lines */
+    struct enc share;    /* of the present heir */
+    struct txn txn;
+    size_t txn_rows, txn_bytes;
+};
+
+/* --- finding the items of a task -------------------------------------------------------------- */
+
+static void pass_on(struct estate *e, const struct item_key *key)
+{
+    for (const struct journal_entry *found; (found = journal_claim(e->all, key));) {
+        if (found->state == ITEM_FAILED || (found->state == ITEM_SKIPPED && e->x->retries))
+            continue;
+        struct journal_entry entry = *found;
+        entry.failed_on = BYTES_NONE;
+        enc_journal_entry(&e->share, &entry);
+        return;
+    }
+}
+
+static void free_array(void *array)
+{
+    g_ptr_array_unref(array);
+}
+
+static void index_paths(struct estate *e)
+{
+    for (guint i = 0; i < e->all->entries->len; i++) {
+        struct journal_entry *entry = e->all->entries->pdata[i];
+        const struct bytes path = bytes_of(entry->key.path, sizeof entry->key.path);
+        if (!g_hash_table_contains(e->by_path, &path))
+            g_hash_table_insert(e->by_path, g_memdup2(&path, sizeof path), g_ptr_array_new());
+        g_ptr_array_add(g_hash_table_lookup(e->by_path, &path), entry);
+    }
+}
+
+/* A split of items begins and ends with a line. 0 or a negative errno. */
+static int read_lines(struct estate *e, const struct split_record *s, struct volume_file *file)
+{
+    const char mark = format_mark(&e->x->j->spec->format);
+    g_autofree uint8_t *buf = g_malloc(CHUNK);
+    for (uint64_t at = s->start; at < s->end;) {
+        const int64_t n = volume_read(file, buf, MIN(CHUNK, s->end - at), at);
+        if (n <= 0)
+            return (int)n;
+        const bool is_last = at + (uint64_t)n == s->end;
+        size_t used = 0;
+        while (used < (size_t)n) {
+            const uint8_t *line = buf + used, *end = memchr(line, mark, (size_t)n - used);
+            if (!end && !is_last)
+                break;
+            const size_t length = (size_t)((end ? end : buf + n) - line);
+            const struct item_key key = item_key_of(s->path, bytes_of(line, length));
+            pass_on(e, &key);
+            used += length + 1;
+        }
+        at += used ? used : (size_t)n;
+    }
+    return 0;
+}
+
+/* A whole file may be compressed, so its task gets all entries of that path, and chooses among them. */
+static int pass_on_lines(struct estate *e, const struct split_record *s)
+{
+    const struct item_key any = item_key_of(s->path, BYTES_NONE);
+    const struct bytes path = bytes_of(any.path, sizeof any.path);
+    const GPtrArray *entries = g_hash_table_lookup(e->by_path, &path);
+    if (!entries)
+        return 0;
+    if (s->start == 0 && s->end == s->size) {
+        for (guint i = 0; i < entries->len; i++)
+            pass_on(e, &((const struct journal_entry *)entries->pdata[i])->key);
+        return 0;
+    }
+    struct source input CLEANUP(source_close) = {0};
+    struct volume_file *file = NULL;
+    int no = source_open(e->x->volume, s->snapshot, &input);
+    if (no == 0)
+        no = volume_file_open(input.v, s->ino, O_RDONLY, e->x->who, &file);
+    if (no == 0)
+        no = read_lines(e, s, file);
+    volume_file_close(file);
+    if (no == -ENOENT ||
+        no == -ESTALE) /* It was replaced just now, so the input is listed again. */
+        return -ERR_BUSY;
+    return no < 0 ? err_from_errno(-no) : 0;
+}
+
+static int find_share(struct estate *e, const struct heir *h)
+{
+    int rc = 0;
+    enc_reset(&e->share);
+    for (uint32_t i = 0; i < h->n_splits && rc == 0; i++) {
+        if (e->x->j->spec->each == EACH_LINE) {
+            rc = pass_on_lines(e, &h->splits[i]);
+            continue;
+        }
+        const struct item_key key = item_key_of_file(&h->splits[i]);
+        pass_on(e, &key);
+    }
+    return rc;
+}
+
+/* --- storing ---------------------------------------------------------------------------------- */
+
+static int flush(struct estate *e)
+{
+    const struct state *s = &e->x->c->state;
+    if (!e->txn_rows)
+        return 0;
+    txn_version(&e->txn, key_job(&e->arena, s->shards, e->x->j->name), e->x->j->version);
+    int rc = txn_run(s->client, &e->txn, s->patience_ms, s->cancel);
+    txn_reset(&e->txn);
+    e->txn_rows = e->txn_bytes = 0;
+    return rc;
+}
+
+static struct bytes key_of_row(struct estate *e, const struct task_record *t, uint32_t n)
+{
+    return key_journal(&e->arena, e->x->c->state.shards, e->x->j->name, e->x->j->rec.epoch,
+                       t->index, generation_of_restart(t->started), n);
+}
+
+/* A task that has not run since its last restart has rows of the same generation. */
+static int store_share(struct estate *e, const struct task_record *t)
+{
+    struct bytes rest = arena_copy(&e->arena, enc_view(&e->share));
+    int rc = 0;
+    txn_delete_range(&e->txn, key_of_row(e, t, 1), key_of_row(e, t, UINT32_MAX), OLD_ROWS_MAX);
+    for (uint32_t n = 0; rc == 0; n++) {
+        const size_t size = MIN(rest.n, JOURNAL_ROW_BYTES);
+        txn_put(&e->txn, key_of_row(e, t, n), bytes_of(rest.p, size));
+        e->txn_bytes += size;
+        if (++e->txn_rows == RECORDS_PER_TXN || e->txn_bytes >= JOURNAL_ROW_BYTES)
+            rc = flush(e);
+        if (size == rest.n)
+            break;
+        rest = bytes_of(rest.p + size, rest.n - size);
+    }
+    return rc;
+}
+
+int inherit_items(const struct inheritance *x, const struct heir *heirs, size_t n)
+{
+    struct journal *all CLEANUP(journal_destroy) = journal_create();
+    g_autoptr(GHashTable) by_path =
+        g_hash_table_new_full(bytes_key_hash, bytes_key_equal, g_free, free_array);
+    struct estate e = {.x = x, .all = all, .by_path = by_path};
+    int rc = 0;
+    for (size_t i = 0; i < n && rc == 0; i++)
+        rc = journal_rows_load(&x->c->state, &e.arena, x->j->name, x->j->rec.epoch, heirs[i].old,
+                               all);
+    if (x->j->spec->each == EACH_LINE)
+        index_paths(&e);
+    for (size_t i = 0; i < n && rc == 0 && all->entries->len; i++) {
+        rc = find_share(&e, &heirs[i]);
+        if (rc == 0)
+            rc = store_share(&e, heirs[i].old);
+    }
+    if (rc == 0)
+        rc = flush(&e);
+    txn_finish(&e.txn);
+    enc_finish(&e.share);
+    arena_finish(&e.arena);
+    return rc;
+}

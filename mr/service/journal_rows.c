@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mr/service/journal_rows.h"
+
+static uint32_t first_generation(const struct task_record *t)
+{
+    if (t->winner)
+        return generation_of_attempt(t->winner);
+    return generation_of_restart(t->n_attempts ? t->attempts[0].number - 1 : t->started);
+}
+
+/* An attempt that could not record its end may have removed its files. */
+static bool is_final(const struct task_record *t, uint32_t generation)
+{
+    for (const struct attempt_record *a = t->attempts; a < t->attempts + t->n_attempts; a++)
+        if (generation_of_attempt(a->number) == generation)
+            return a->state == ATTEMPT_WON || a->state == ATTEMPT_FAILED ||
+                   a->state == ATTEMPT_DEFERRED;
+    return true;
+}
+
+static uint32_t generation_of_row(const struct state_pair *row)
+{
+    uint32_t task, generation;
+    key_extra_of(row->key, &task, &generation);
+    return generation;
+}
+
+int journal_rows_load(struct state *s, struct arena *a, struct bytes name, uint64_t epoch,
+                      const struct task_record *t, struct journal *to)
+{
+    struct arena own CLEANUP(arena_finish) = {0};
+    struct enc joined CLEANUP(enc_finish) = {0};
+    struct state_pair *rows;
+    size_t n = 0;
+    int rc = state_scan(s, &own,
+                        key_journal(&own, s->shards, name, epoch, t->index, first_generation(t), 0),
+                        key_journal(&own, s->shards, name, epoch, t->index + 1, 0, 0), &rows, &n);
+    for (size_t i = 0; i < n && rc == 0; i++) {
+        const uint32_t generation = generation_of_row(&rows[i]);
+        enc_raw(&joined, rows[i].value.p, rows[i].value.n);
+        if (i + 1 < n && generation_of_row(&rows[i + 1]) == generation)
+            continue;
+        if (is_final(t, generation))
+            journal_add_encoded(to, arena_copy(a, enc_view(&joined)));
+        enc_reset(&joined);
+    }
+    return rc;
+}

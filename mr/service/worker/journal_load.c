@@ -1,0 +1,232 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Gives a task of `each` what earlier attempts have made of its items (TASK_JOURNAL_FILE). An item whose output a user
+ * has removed, or changed in size, is left out, and so it runs again.
+ */
+#include "mr/service/worker/attempt_impl.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+#include "cluster/base/fd.h"
+#include "mr/parallel.h"
+#include "mr/service/worker/compress.h"
+#include "mr/task/taskio.h"
+
+#define CHUNK         MIB(1)
+#define DEFERRALS_MAX (ATTEMPTS_KEPT / 2) /* The task's record must remember all of them. */
+
+/* The range of an earlier attempt's output that the entries need. */
+struct excerpt {
+    uint64_t part, part_bytes;
+    uint64_t from, to;
+    uint64_t local; /* where it begins in TASK_PRINTED_FILE */
+    bool copied, intact;
+};
+
+struct loader {
+    struct attempt *a;
+    const GPtrArray *entries;
+    bool *intact;         /* whether the files of each are */
+    GHashTable *excerpts; /* by part */
+    int printed;          /* TASK_PRINTED_FILE */
+    uint64_t written;
+    int write_error; /* a negative errno */
+    /* While an excerpt is copied: */
+    const struct excerpt *excerpt;
+    uint64_t position;
+};
+
+/* --- the output of finished items ------------------------------------------------------------- */
+
+/* 1, 0 or a negative errno. */
+static int has_size(const struct attempt *a, fs_ino ino, uint64_t size)
+{
+    struct volume_attr attr;
+    int no = volume_getattr(a->door->volume, ino, &attr);
+    if (no < 0)
+        return no == -ENOENT || no == -ESTALE ? 0 : no;
+    return attr.nlink && attr.size == size;
+}
+
+static int check_files(void *loader, size_t i)
+{
+    const struct loader *l = loader;
+    const struct journal_entry *x = l->entries->pdata[i];
+    struct journal_file f;
+    int no = 1;
+    for (struct dec d = dec_of(x->files); no > 0 && dec_journal_file(&d, &f);)
+        no = has_size(l->a, f.ino, f.size);
+    l->intact[i] = no > 0;
+    return MIN(no, 0);
+}
+
+static void widen_excerpt(struct loader *l, const struct journal_entry *x)
+{
+    struct excerpt *e = g_hash_table_lookup(l->excerpts, &x->part);
+    if (!e) {
+        e = arena_array(&l->a->arena, 1, sizeof *e);
+        *e = (struct excerpt){x->part, x->part_bytes, x->offset};
+        g_hash_table_insert(l->excerpts, &e->part, e);
+    }
+    e->from = MIN(e->from, x->offset);
+    e->to = MAX(e->to, x->offset + x->printed);
+}
+
+static void take_bytes(void *loader, const uint8_t *p, size_t n)
+{
+    struct loader *l = loader;
+    const uint64_t from = MAX(l->position, l->excerpt->from),
+                   to = MIN(l->position + n, l->excerpt->to);
+    if (from < to && !l->write_error) {
+        l->write_error = fd_write_all(l->printed, bytes_of(p + (from - l->position), to - from));
+        l->written += to - from;
+    }
+    l->position += n;
+}
+
+/* 0 or a negative errno. */
+static int read_excerpt(struct loader *l, struct excerpt *e, struct volume_file *part)
+{
+    const enum compression how = l->a->spec->out_compression;
+    struct expander *expander = how ? expander_create(how, take_bytes, l) : NULL;
+    g_autofree uint8_t *buf = g_malloc(CHUNK);
+    const uint64_t end = how ? e->part_bytes : e->to;
+    int64_t n = 0;
+    int ended = 0;
+    l->excerpt = e;
+    l->position = how ? 0 : e->from;
+    for (uint64_t at = l->position; at < end && !ended && !l->write_error; at += (uint64_t)n) {
+        n = volume_read(part, buf, MIN(end - at, CHUNK), at);
+        if (n <= 0)
+            break;
+        if (expander)
+            ended = expander_write(expander, buf, (size_t)n);
+        else
+            take_bytes(l, buf, (size_t)n);
+    }
+    expander_destroy(expander);
+    e->intact = l->position >= e->to && (!how || ended > 0);
+    return (int)MIN(n, 0);
+}
+
+/* Without space for the copy, its items run again. */
+static int copy_excerpt(struct loader *l, struct excerpt *e)
+{
+    struct volume_file *part;
+    e->copied = true;
+    e->local = l->written;
+    int no = attempt_has_space(l->a, e->to - e->from) ? has_size(l->a, e->part, e->part_bytes) : 0;
+    if (no <= 0)
+        return no;
+    no = volume_file_open(l->a->door->volume, e->part, O_RDONLY, &l->a->who.owner, &part);
+    if (no < 0)
+        return no;
+    no = read_excerpt(l, e, part);
+    volume_file_close(part);
+    return no;
+}
+
+/* Adds the usable entries to the attempt's journal and to `out`. 0 or a negative errno. */
+static int select_entries(struct loader *l, struct enc *out)
+{
+    int no = parallel_each(l->entries->len, check_files, l);
+    for (guint i = 0; i < l->entries->len; i++)
+        if (((const struct journal_entry *)l->entries->pdata[i])->printed)
+            widen_excerpt(l, l->entries->pdata[i]);
+    for (guint i = 0; i < l->entries->len && no == 0 && out->n < 2 * JOURNAL_BYTES_MAX; i++) {
+        struct journal_entry x = *(const struct journal_entry *)l->entries->pdata[i];
+        struct excerpt *e = x.printed ? g_hash_table_lookup(l->excerpts, &x.part) : NULL;
+        if (e && !e->copied)
+            no = copy_excerpt(l, e);
+        if (!l->intact[i] || (e && !e->intact))
+            continue;
+        x.offset = e ? e->local + x.offset - e->from : 0;
+        journal_add(l->a->journal.earlier, &x);
+        enc_journal_entry(out, &x);
+    }
+    return no;
+}
+
+/* --- the task's files ------------------------------------------------------------------------- */
+
+/* The task runs as another user, and the scratch directory keeps all others out. */
+static int create(struct loader *l, const char *name)
+{
+    g_autofree char *path = g_build_filename(l->a->scratch, name, NULL);
+    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (fd < 0 || fchmod(fd, 0644) < 0)
+        l->write_error = -errno;
+    return fd;
+}
+
+static int write_files(struct attempt *a, const struct journal *saved, uint32_t other_nodes)
+{
+    struct enc out CLEANUP(enc_finish) = {0};
+    g_autoptr(GHashTable) excerpts = g_hash_table_new(g_int64_hash, g_int64_equal);
+    struct loader l = {a, saved->entries, arena_array(&a->arena, saved->entries->len, sizeof(bool)),
+                       excerpts};
+    int fd = create(&l, TASK_JOURNAL_FILE);
+    l.printed = create(&l, TASK_PRINTED_FILE);
+    enc_u32(&out, other_nodes);
+    int no = select_entries(&l, &out);
+    if (!l.write_error)
+        l.write_error = fd_write_all(fd, enc_view(&out));
+    close_fd(&l.printed);
+    close_fd(&fd);
+    attempt_touch(a);
+    if (l.write_error)
+        return attempt_failed(a, -ERR_IO, "copying the saved items to the local disk: %s",
+                              strerror(-l.write_error));
+    return no < 0 ? errmsg_set(&a->msg, err_from_errno(-no), "reading the saved items: %s",
+                               strerror(-no))
+                  : 0;
+}
+
+/* The nodes that have not tried the task's failed items, or an error. Only the coordinator knows which of them are
+ * alive. If none can take the task, it comes back to a node that has deferred it, which then uses up the tries. */
+static int count_other_nodes(struct attempt *a, const struct task_record *t)
+{
+    struct state_pair *rows;
+    struct bytes lo, hi;
+    size_t n = 0;
+    int others = 0;
+    if (!a->spec->skip_bad || task_deferrals(t, a->s->o.node) ||
+        task_deferrals(t, 0) >= DEFERRALS_MAX)
+        return 0;
+    key_registry_range(&a->arena, 'h', &lo, &hi);
+    int rc = state_scan(&a->state, &a->arena, lo, hi, &rows, &n);
+    for (size_t i = 0; i < n && rc == 0; i++) {
+        const uint32_t node = get_be32(rows[i].key.p + KEY_REGISTRY_HEAD);
+        struct worker_record w;
+        others += node != a->s->o.node && !task_deferrals(t, node) &&
+                  dec_worker_record(rows[i].value, &a->arena, &w) == 0 && !w.stopped;
+    }
+    return rc < 0 ? rc : others;
+}
+
+int attempt_load_journal(struct attempt *a)
+{
+    if (!attempt_runs_items(a) || a->sampling || client_level(a->door->client) < LEVEL_9)
+        return 0;
+    struct journal *saved CLEANUP(journal_destroy) = journal_create();
+    struct state_task t;
+    int rc = state_task(&a->state, &a->arena, attempt_job(a), a->epoch, TASK_MAP, a->task, &t);
+    if (rc == 0)
+        rc = journal_rows_load(&a->state, &a->arena, attempt_job(a), a->epoch, &t.rec, saved);
+    const int others = rc < 0 ? rc : count_other_nodes(a, &t.rec);
+    if (others < 0)
+        return others;
+    a->journal.earlier = journal_create();
+    a->journal.stored = g_hash_table_new(bytes_key_hash, bytes_key_equal);
+    return write_files(a, saved, (uint32_t)others);
+}
+
+void attempt_forget_journal(struct attempt *a)
+{
+    journal_destroy(a->journal.earlier);
+    g_clear_pointer(&a->journal.stored, g_hash_table_unref);
+    enc_finish(&a->journal.report);
+    a->journal = (struct attempt_journal){0};
+}
