@@ -62,6 +62,7 @@ static void take_config(struct sim_arranger *a, const struct msg_config_reply *m
     a->n_groups = m->n_groups;
     for (unsigned i = 0; i < m->n_groups && i < SIM_GROUPS; i++)
         a->groups[i] = m->groups[i].gid;
+    a->last |= a->only_spreads && m->n_groups >= a->sim->profile.groups;
 }
 
 /* All replicas are to be equal at the end. */
@@ -203,6 +204,15 @@ static void change(struct sim_arranger *a, struct enc *e, uint64_t id)
     FRAME(e, config_change, id, &m);
 }
 
+static void join_all(const struct sim_arranger *a, struct enc *e, uint64_t id)
+{
+    struct group_id gids[SIM_GROUPS];
+    struct msg_config_change m = {.op = CONFIG_JOIN, .num = a->num, .gids = gids};
+    for (; m.n_gids < a->sim->profile.groups; m.n_gids++)
+        gids[m.n_gids].gid = m.n_gids + 1;
+    FRAME(e, config_change, id, &m);
+}
+
 bool arranger_begins(const struct sim *s)
 {
     return s->arranger && s->arranger->made < s->profile.groups;
@@ -216,7 +226,9 @@ static bool is_done(const struct sim_arranger *a)
 static void change_something(struct sim_arranger *a, struct enc *e, uint64_t id)
 {
     struct sim *s = a->sim;
-    if (s->profile.homes && rng_below(&s->reads_rng, 2))
+    if (a->only_spreads)
+        join_all(a, e, id);
+    else if (s->profile.homes && rng_below(&s->reads_rng, 2))
         move_home(a, e, id, 1 + (uint32_t)rng_below(&s->reads_rng, s->profile.groups), false);
     else
         change(a, e, id);
@@ -280,15 +292,27 @@ static void arranger_run(struct sim *s, struct event *e)
 
 /* --- life ------------------------------------------------------------------------------------- */
 
-void arranger_init(struct sim *s)
+static void start(struct sim *s, bool only_spreads)
 {
-    if (s->profile.groups == 0 || s->options.profile)
+    if (s->profile.groups == 0)
         return;
     struct sim_arranger *a = s->arranger = g_new0(struct sim_arranger, 1);
     a->end = (struct net_user){ROLE_ADMIN, on_open, on_frame, on_close};
     a->sim = s;
+    a->only_spreads = only_spreads;
     other_target(a);
     sim_post(s, EVENT_NEW(struct event, arranger_run), MS(100));
+}
+
+void arranger_init(struct sim *s)
+{
+    if (!s->options.profile)
+        start(s, false);
+}
+
+void arranger_spread(struct sim *s)
+{
+    start(s, true);
 }
 
 void arranger_finish(struct sim *s)

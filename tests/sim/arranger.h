@@ -33,4 +33,5 @@ struct sim_arranger {
     unsigned n_groups, n_pending;
     uint32_t groups[SIM_GROUPS];
     bool last; /* the faults are over: nothing new is begun */
+    bool only_spreads;
 };

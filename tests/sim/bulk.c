@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/sim/bulk.h"
+#include "cluster/node/impl.h"
 #include "tests/sim/bandwidth.h"
 
 #define STEP        MS(20)
@@ -84,6 +85,18 @@ void bulk_last(struct sim *s)
         struct bulk_writer *w = g_ptr_array_index(s->writers, i);
         w->window = 0;
     }
+}
+
+void bulk_count(struct sim_node *sn)
+{
+    struct sim_counters *c = &sn->sim->counters;
+    struct node_counters *from = &sn->node->counters;
+    c->writes_queued += from->writes_queued;
+    c->control_frames += from->control_frames_sent;
+    c->relayed += from->relayed_bytes > 0;
+    c->chains_aborted += from->chains_aborted;
+    from->writes_queued = from->control_frames_sent = 0;
+    from->relayed_bytes = from->chains_aborted = 0;
 }
 
 /* --- drawn runs ------------------------------------------------------------------------------- */

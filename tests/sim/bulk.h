@@ -26,4 +26,5 @@ void bulk_init(struct sim *s); /* with SIM_SEED_BULK: adds writers, which work i
 void bulk_finish(struct sim *s);
 /* It begins paused, and belongs to the run. For machines, see bandwidth.h. */
 struct bulk_writer *bulk_add(struct sim *s, unsigned machine, uint32_t bytes);
-void bulk_last(struct sim *s); /* all writers pause */
+void bulk_last(struct sim *s);        /* all writers pause */
+void bulk_count(struct sim_node *sn); /* takes over the node's counters of flow control */

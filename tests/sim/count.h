@@ -42,6 +42,10 @@
     X(partitions, "partitions")                                                                    \
     X(lasting_cuts, "lasting-cuts")                                                                \
     X(forwarded, "connections-forwarded")                                                          \
+    X(writes_queued, "writes-queued")                                                              \
+    X(control_frames, "frames-on-control-connections")                                             \
+    X(relayed, "appends-relayed")                                                                  \
+    X(chains_aborted, "chains-aborted")                                                            \
     X(logs_damaged, "logs-damaged")                                                                \
     X(states_damaged, "states-damaged")                                                            \
     X(majorities_damaged, "majorities-with-damaged-stores")                                        \

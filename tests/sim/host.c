@@ -4,6 +4,7 @@
 #include "cluster/base/log.h"
 #include "cluster/base/level.h"
 #include "cluster/node/impl.h"
+#include "tests/sim/bulk.h"
 #include "tests/sim/disk.h"
 #include "tests/sim/healing.h"
 #include "tests/sim/side_files.h"
@@ -205,6 +206,7 @@ static bool enter(struct sim_node *sn, void (*fn)(struct sim_node *sn, void *arg
     sn->inside = false;
     check_node(sn);
     side_files_count(sn);
+    bulk_count(sn);
     healing_check(sn);
     return true;
 }
@@ -334,7 +336,7 @@ static unsigned level_max(struct sim_node *sn)
 {
     struct sim *s = sn->sim;
     if (!s->profile.levels || sn->upgraded)
-        return 0;
+        return sn->level_max;
     bool restarts = sn->life > 0 && (s->quiet || rng_below(&s->reads_rng, 2));
     sn->upgraded = sn->joins || restarts;
     s->counters.upgrades += restarts && !sn->joins;

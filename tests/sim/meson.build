@@ -54,6 +54,10 @@ test('sim-overload',
   executable('overload', 'overload.c',
     include_directories: root, implicit_include_directories: false, dependencies: [draw_dep, sim_dep]),
   suite: 'sim', timeout: 300)
+test('sim-full-links',
+  executable('full_links', 'full_links.c',
+    include_directories: root, implicit_include_directories: false, dependencies: [draw_dep, sim_dep]),
+  suite: 'plain', timeout: 300)
 test('sim-last-replica',
   executable('last_replica', 'last_replica.c',
     include_directories: root, implicit_include_directories: false, dependencies: [draw_dep, sim_dep]),

@@ -225,6 +225,7 @@ struct sim_node {
     unsigned peers[SIM_NODES], n_peers;
     bool wiped;            /* its data directory was made anew, under its old id */
     bool upgraded;         /* profile.levels: it runs the present release */
+    unsigned level_max;    /* a script's: the feature level of its release; 0: the present one */
     unsigned known_to;     /* bits: who must refuse it since */
     uint64_t unpaused_at;  /* when it last went on after a pause */
     uint64_t installed_at; /* a snapshot; 0: never in this life */
@@ -609,6 +610,7 @@ bool check_owner_is_replica(struct sim *s, uint32_t gid, const struct sim_node *
 /* --- arranger.c --- */
 
 void arranger_init(struct sim *s);
+void arranger_spread(struct sim *s); /* for a script: only makes the groups, and lets them join */
 void arranger_finish(struct sim *s);
 void arranger_last(struct sim *s);         /* the faults are over: no further changes */
 bool arranger_idle(const struct sim *s);   /* all shards are where they shall be */
