@@ -14,6 +14,9 @@
 #define RATE_HOLDS_MS 60000
 #define PAUSE_MS      1000
 #define DOUBLINGS_MAX 6U
+/* Of the direct rate: other load can slow the middle follower to the first, a fault to the second. */
+#define BUSY_PERCENT   75
+#define FAULTY_PERCENT 30
 
 /* What a link has delivered in the ticks in which it was full. */
 struct meter {
@@ -45,7 +48,7 @@ struct chain {
     struct meter meter;
     uint64_t direct_rate, direct_rate_until; /* bytes a tick on each link, without the chain */
     uint64_t paused_until;
-    unsigned aborts; /* in a row */
+    unsigned pauses; /* in a row */
 };
 
 /* --- observations ----------------------------------------------------------------------------- */
@@ -89,7 +92,14 @@ static const char *follower_fault(const struct node *n, const struct follower *f
         return "a follower is silent";
     if (v->state != 'r' || v->suspect)
         return "a follower has lost entries";
-    return n->now - f->goal_at > n->config.election_ticks ? "a follower lags" : NULL;
+    return n->now - f->goal_at > 4 * (uint64_t)n->config.election_ticks ? "a follower is stuck"
+                                                                        : NULL;
+}
+
+static bool one_lags(const struct group *g)
+{
+    const struct follower *f = g->chain->followers;
+    return g->node->now - MIN(f[0].goal_at, f[1].goal_at) > g->node->config.election_ticks;
 }
 
 /* Why there must be no chain now; NULL: all is well. */
@@ -138,16 +148,18 @@ static void measure_direct(struct group *g)
         c->direct_rate_until = zones_allow(g) ? g->node->now + TICKS(RATE_HOLDS_MS) : 0;
 }
 
-/* Only ticks count in which entries wait for the middle follower: for its link, or for its disk. */
-static bool is_middle_slow(struct group *g)
+/* What the middle follower takes, in percent of the direct rate; 100 until that is measured.
+ * Only ticks count in which entries wait for its link or its disk. */
+static uint64_t middle_percent(struct group *g)
 {
     struct chain *c = g->chain;
     const struct follower *middle = &c->followers[c->followers[1].view.id == c->middle];
     const struct congestion *link = &middle->peer->congestion;
     uint64_t rate;
-    return (link->is_full || middle->view.next <= group_last_index(g)) &&
-           meter_add(&c->meter, link->delivered, CHAINED_TICKS, &rate) &&
-           rate < c->direct_rate * 75 / 100;
+    if ((!link->is_full && middle->view.next > group_last_index(g)) ||
+        !meter_add(&c->meter, link->delivered, CHAINED_TICKS, &rate))
+        return 100;
+    return 100 * rate / MAX(c->direct_rate, 1);
 }
 
 /* --- decisions -------------------------------------------------------------------------------- */
@@ -164,21 +176,28 @@ static unsigned choose_middle(const struct chain *c, raft_id self)
     return f[1].view.id - self < f[0].view.id - self;
 }
 
-static void chain_abort(struct group *g, const char *why)
+/* choose_route then ends the chain in order, so that nothing is sent twice. */
+static void chain_pause(struct group *g, const char *why)
 {
     struct chain *c = g->chain;
     struct node *n = g->node;
     node_log(n, LOG_INFO, "unchain gid=%u middle=%u why=\"%s\"", g->gid, c->middle, why);
-    raft_relay_abort(g->raft);
     if (n->now > c->paused_until + TICKS(RATE_HOLDS_MS))
-        c->aborts = 0;
-    c->paused_until = n->now + (TICKS(PAUSE_MS) << MIN(c->aborts, DOUBLINGS_MAX));
-    c->aborts++;
-    n->counters.chains_aborted++;
+        c->pauses = 0;
+    c->paused_until = n->now + (TICKS(PAUSE_MS) << MIN(c->pauses, DOUBLINGS_MAX));
+    c->pauses++;
+    c->direct_rate_until = 0;
+}
+
+static void chain_abort(struct group *g, const char *why)
+{
+    struct chain *c = g->chain;
+    chain_pause(g, why);
+    raft_relay_abort(g->raft);
+    g->node->counters.chains_aborted++;
     c->middle = RAFT_NONE;
     c->is_relaying = false;
     c->meter = (struct meter){0};
-    c->direct_rate_until = 0;
 }
 
 /* After find_fault has found none. */
@@ -186,7 +205,7 @@ static void choose_route(struct group *g)
 {
     struct chain *c = g->chain;
     const struct node *n = g->node;
-    const bool pays = n->level >= LEVEL_9 && has_writers(c, n->now) &&
+    const bool pays = n->level >= LEVEL_9 && has_writers(c, n->now) && !one_lags(g) &&
                       n->now < c->direct_rate_until &&
                       n->now >= MAX(c->crowded_until, c->paused_until);
     if (c->middle == RAFT_NONE && pays) {
@@ -227,7 +246,8 @@ static void chain_tick(struct group *g)
     if (c->middle == RAFT_NONE && !has_writers(c, g->node->now))
         return;
     const char *fault = find_fault(g);
-    if (!fault && c->middle && is_middle_slow(g))
+    const uint64_t percent = !fault && c->middle ? middle_percent(g) : 100;
+    if (percent < FAULTY_PERCENT)
         fault = "the middle follower is slow";
     if (fault && c->middle)
         chain_abort(g, fault);
@@ -235,6 +255,8 @@ static void chain_tick(struct group *g)
         return;
     if (c->middle == RAFT_NONE)
         measure_direct(g);
+    else if (c->is_relaying && (percent < BUSY_PERCENT || one_lags(g)))
+        chain_pause(g, "a follower is busy");
     choose_route(g);
 }
 

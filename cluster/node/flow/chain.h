@@ -10,9 +10,10 @@
  * - One or two sessions write in bulk. More of them keep all leaders' links busy anyway.
  * - Both of the leader's links have lately been full at once.
  *
- * The chain is aborted if a follower fails or falls behind, or if the middle one takes less than it did
- * without the chain. A fault so delays a commit by about an election timeout at most. The pause before the
- * next chain doubles with each abort.
+ * The chain ends in order if a follower falls behind, or if the middle one takes less than it did without
+ * the chain. It is aborted, which may repeat entries, if a follower fails or the middle one takes far less.
+ * A fault so delays a commit by about an election timeout at most. The pause before the next chain doubles
+ * each time.
  */
 #pragma once
 
