@@ -28,7 +28,7 @@ struct write {
     uint64_t ticket;
     raft_index last;
     struct raft_hard hard;
-    uint64_t since; /* tick of the hand-over */
+    uint64_t since; /* tick of the hand-over, or at which the write before it ended */
 };
 
 /* A message that may leave only when `ticket` is done. */

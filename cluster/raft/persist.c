@@ -154,6 +154,8 @@ void raft_persisted(struct raft *r, uint64_t ticket)
     if (n == 0)
         return;
     g_array_remove_range(r->writes, 0, n);
+    if (r->writes->len > 0) /* a disk that works through a queue does not hang */
+        g_array_index(r->writes, struct write, 0).since = r->now;
     r->done = ticket;
     ASSERT(r->persisted <= raftlog_last(&r->log));
     if (r->role == RAFT_LEADER) {

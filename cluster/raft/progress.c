@@ -100,10 +100,12 @@ void progress_adapt(struct progress *p, raft_index index, unsigned slow_ticks)
         const struct inflight *a = &p->ring[(p->ring_head + i) % INFLIGHT_MSGS_MAX];
         if (a->last > index)
             break;
-        if (p->ticks - a->sent_at >= slow_ticks)
+        const uint64_t took = p->ticks - a->sent_at;
+        if (took >= slow_ticks)
             p->window -= MIN(a->bytes / 2, p->window - WINDOW_BYTES_MIN);
         else if (p->ring_bytes >= p->window / 2)
-            p->window = MIN(p->window + a->bytes, INFLIGHT_BYTES_MAX);
+            p->window =
+                MIN(p->window + a->bytes * (slow_ticks - took) / slow_ticks, INFLIGHT_BYTES_MAX);
     }
 }
 

@@ -77,10 +77,10 @@ raft_index progress_last_sent(const struct progress *p); /* 0: no append is unde
 void progress_route(struct progress *p, raft_id via);
 
 /* Before progress_acked: the window shrinks for each append up to `index` that took `slow_ticks` or
- * more, and grows for the others. So a member that cannot keep up falls behind in the leader's log, and
- * not in queues that it shares with other groups. */
+ * more, and grows for the others, the more the faster they were. So a member that cannot keep up falls
+ * behind in the leader's log, and not in queues that it shares with other groups. */
 #define WINDOW_BYTES_MIN   KIB(128)
-#define WINDOW_BYTES_FIRST MIB(2)
+#define WINDOW_BYTES_FIRST KIB(512)
 void progress_adapt(struct progress *p, raft_index index, unsigned slow_ticks);
 
 /* The member has everything up to `index` durably. True if match grew. */

@@ -8,8 +8,7 @@
 #include "cluster/node/part.h"
 #include "cluster/node/replica/table.h"
 
-#define WINDOW_FIRST MIB(1)
-#define WINDOW_MOST  (UNCOMMITTED_BYTES_MAX / 2)
+#define WINDOW_MOST (UNCOMMITTED_BYTES_MAX / 2)
 /* Saving a small file takes several commits, each of which waits so long. */
 #define DELAY_NS UINT64_C(50000000)
 
@@ -52,6 +51,7 @@ static void count_proposed(struct group *g, struct request *r, raft_index index)
     g_queue_push_tail(&q->entries, g_memdup2(&e, sizeof(e)));
 }
 
+/* An entry also has to be on this node's disk, which could else fall ever further behind. */
 static void count_committed(struct group *g)
 {
     struct write_queue *q = g->write_queue;
@@ -60,7 +60,7 @@ static void count_committed(struct group *g)
     if (q->in_flight == 0)
         return;
     raft_get_status(g->raft, &s);
-    while ((e = g_queue_peek_head(&q->entries)) != NULL && e->index <= s.commit) {
+    while ((e = g_queue_peek_head(&q->entries)) != NULL && e->index <= MIN(s.commit, s.persisted)) {
         const uint64_t now = now_ns(g->node);
         delay_window_sample(&q->window, e->bytes, e->in_flight, e->proposed_ns, now);
         saturation_count_write(g->node, now - e->arrived_ns);
@@ -164,8 +164,8 @@ static void reset(struct group *g, int err)
     while (q->waiting.head)
         request_fail(dequeue(g, q->waiting.head), err, group_hint(g), NULL);
     g_queue_clear_full(&q->entries, g_free);
-    *q = (struct write_queue){
-        .window = {.size = WINDOW_FIRST, .most = WINDOW_MOST, .target_ns = DELAY_NS}};
+    /* The first write goes alone, or the window's base would include a queue. */
+    *q = (struct write_queue){.window = {.most = WINDOW_MOST, .target_ns = DELAY_NS}};
 }
 
 static void drop_of_conn(struct group *g, uint64_t token)

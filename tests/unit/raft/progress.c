@@ -213,8 +213,10 @@ TEST(the_window_follows_the_time_that_a_member_takes)
     for (unsigned i = 0; i < 8; i++)
         fill_window(&p, PATIENCE);
     assert_int_equal(p.window, WINDOW_BYTES_MIN);
+    fill_window(&p, PATIENCE - 1);
+    assert_int_equal(p.window, WINDOW_BYTES_MIN + WINDOW_BYTES_MIN / PATIENCE);
     for (unsigned i = 0; i < 8; i++)
-        fill_window(&p, PATIENCE - 1);
+        fill_window(&p, 0);
     assert_int_equal(p.window, INFLIGHT_BYTES_MAX);
 }
 
