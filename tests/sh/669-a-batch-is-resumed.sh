@@ -26,7 +26,7 @@ say "one of $items items"
 seq "$items" >mnt/list
 skip_7 list 'echo $1' 'input: /list' 'snapshot: yes'
 same "$(xargs <mnt/jobs/list/ctl)" "kill resume" "the commands"
-has_no_snapshot() { ! raftfsctl -c store/admin.conf snapshot list | grep job-list; }
+has_no_snapshot() { raftfsctl -c store/admin.conf snapshot list >snapshots && ! grep job-list snapshots; }
 wait_for 60 has_no_snapshot || fail "the ended job holds its snapshot"
 resume list
 same "$(cat runs)" 7 "the commands that have run"

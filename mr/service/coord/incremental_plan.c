@@ -143,7 +143,7 @@ static int load_tasks(struct update *u)
     struct coord *c = u->c;
     struct bytes name = u->j->name;
     uint64_t epoch = u->j->rec.epoch;
-    struct state_pair *splits;
+    struct state_pair *splits = NULL;
     size_t n = 0;
     int rc = state_some_tasks(&c->state, &c->arena, name, epoch, TASK_MAP, 0, UINT32_MAX, &u->maps,
                               &u->n_maps);

@@ -71,6 +71,7 @@ static int read_lines(struct estate *e, const struct split_record *s, struct vol
         }
         at += used ? used : (size_t)n;
     }
+    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): g_autofree frees it */
     return 0;
 }
 

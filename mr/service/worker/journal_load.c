@@ -106,6 +106,7 @@ static int read_excerpt(struct loader *l, struct excerpt *e, struct volume_file 
         else
             take_bytes(l, buf, (size_t)n);
     }
+    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): g_autofree frees it */
     expander_destroy(expander);
     e->intact = l->position >= e->to && (!how || ended > 0);
     return (int)MIN(n, 0);
@@ -226,7 +227,8 @@ int attempt_load_journal(struct attempt *a)
 void attempt_forget_journal(struct attempt *a)
 {
     journal_destroy(a->journal.earlier);
-    g_clear_pointer(&a->journal.stored, g_hash_table_unref);
+    if (a->journal.stored)
+        g_hash_table_unref(a->journal.stored);
     enc_finish(&a->journal.report);
     a->journal = (struct attempt_journal){0};
 }

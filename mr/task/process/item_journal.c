@@ -62,6 +62,7 @@ int item_journal_replay(const struct item_journal *j, const struct journal_entry
                  : read_error(j);
         task_progress(j->t, false);
     }
+    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): g_autofree frees it */
     return rc;
 }
 
