@@ -7,7 +7,7 @@
 #   net_make N            namespaces n1 .. nN and c; addresses 10.77.0.1 .. N and .100
 #   net_cluster_init [N]  its cluster's files in $T/cluster, for nodes_start. N: so many nodes at first;
 #                         the other namespaces are for nodes to come
-#   net_mount DIR [CERT [X]]  the cluster on DIR, from X or else the client c; to be seen from everywhere
+#   net_mount DIR [CERT]  the cluster on DIR, as the client c; to be seen from everywhere
 #   net_mount_on X DIR [CERT]   the same in the namespace X
 #   net_node I            what raftfsctl calls node I: nI=ADDRESS
 #   cut_way A B           A's packets to B are lost; B's still arrive

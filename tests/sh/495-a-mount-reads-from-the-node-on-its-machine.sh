@@ -28,7 +28,7 @@ is_local() {
 say "the node starts after the mount"
 node_kill $node
 rewrite
-net_mount near client "n$node" || fail "mount near"
+net_mount_on "n$node" near || fail "mount near"
 check file
 node_start $node
 wait_for 60 is_local file || fail "the file crosses the network"
