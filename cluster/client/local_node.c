@@ -11,11 +11,13 @@
 
 #include "cluster/base/thread.h"
 
-#define SILENCE_MS   1000 /* without a reply to any read; about as long as a failover */
-#define READ_MS      3000 /* for one read, while others are answered */
-#define LOOK_MS      20   /* for a reply that arrived while the thread did something else */
-#define PROBE_MS     500  /* less than SILENCE_MS, so that a lagging replica does not come and go */
-#define PAUSE_MIN_MS 500  /* between two rounds of probes */
+#define SILENCE_MS   1000  /* without a reply to any read; about as long as a failover */
+#define READ_MS      3000  /* for one read, while others are answered */
+#define PING_MS      200   /* for a silent node to show that it runs */
+#define GRACE_GAP_MS 10000 /* between two grace periods */
+#define LOOK_MS      20    /* for a reply that arrived while the thread did something else */
+#define PROBE_MS     500 /* less than SILENCE_MS, so that a lagging replica does not come and go */
+#define PAUSE_MIN_MS 500 /* between two rounds of probes */
 #define PAUSE_MAX_MS 32000 /* before a node is probed that keeps falling silent */
 #define SEARCH_MS    30000 /* between two searches: nodes join, and addresses change */
 
@@ -29,6 +31,7 @@ struct local_group {
 
 struct local_node {
     _Atomic uint64_t answered_ns; /* its last successful read */
+    _Atomic uint64_t grace_ns;    /* until then its silence is tolerated */
     uint64_t paused_until_ns;     /* it gets no probe before */
     unsigned pause_ms;
 };
@@ -247,9 +250,28 @@ static void note_refusal(struct client *c, struct client_call *call)
 
 static uint64_t give_up_ns(const struct client *c, const struct client_call *call)
 {
-    const uint64_t heard_ns = c->local->nodes[call->node].answered_ns;
+    const struct local_node *n = &c->local->nodes[call->node];
+    const uint64_t heard_ns = n->answered_ns, grace_ns = n->grace_ns;
+    const uint64_t silent_ns = MAX(call->sent_ns, heard_ns) + SILENCE_MS * MS_NS;
 
-    return MIN(MAX(call->sent_ns, heard_ns) + SILENCE_MS * MS_NS, call->sent_ns + READ_MS * MS_NS);
+    return MIN(MAX(silent_ns, grace_ns), call->sent_ns + READ_MS * MS_NS);
+}
+
+/* On a full link, a read index or the last entries are sometimes a second late, and the data would be later still.
+ * So a node that runs gets more time, but not so often that a lasting lag would go unnoticed. */
+static void offer_grace(struct client *c, unsigned node, uint64_t deadline_ns,
+                        struct client_cancel *cancel)
+{
+    struct local_node *n = &c->local->nodes[node];
+
+    if (n->grace_ns && !deadline_over(n->grace_ns + GRACE_GAP_MS * MS_NS))
+        return;
+    struct client_call *ping CLEANUP(call_destroy) = call_create(c, MSG_locate_reply);
+    call_is_small(ping);
+    FRAME(&ping->frame, locate, ping->ticket.id, &(struct msg_locate){.shard = LOCATE_GROUP_0});
+    if (call_ask(c, ping, node, deadline_first(deadline_ns, deadline_in(PING_MS)), cancel, NULL) ==
+        0)
+        n->grace_ns = deadline_in(READ_MS - SILENCE_MS);
 }
 
 static int await_reply(struct client *c, struct client_call *call, uint64_t deadline_ns,
@@ -260,6 +282,8 @@ static int await_reply(struct client *c, struct client_call *call, uint64_t dead
     do {
         const uint64_t until_ns = give_up_ns(c, call), soon_ns = deadline_in(LOOK_MS);
         r = call_receive(c, call, deadline_first(deadline_ns, MAX(until_ns, soon_ns)), cancel);
+        if (r == -ERR_TIMEOUT && deadline_over(give_up_ns(c, call)))
+            offer_grace(c, call->node, deadline_ns, cancel);
     } while (r == -ERR_TIMEOUT && !deadline_over(deadline_first(deadline_ns, give_up_ns(c, call))));
     return r;
 }

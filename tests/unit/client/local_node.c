@@ -174,6 +174,16 @@ TEST(a_read_that_is_overtaken_for_too_long_goes_to_the_leader)
     assert_int_equal(last_asked(), 1);
 }
 
+TEST(a_read_outlasts_a_short_lag)
+{
+    struct txn t CLEANUP(txn_finish) = {0};
+    begin("3");
+    fake_script(x.fake, 3, EXECUTE_SILENT, 0);
+    start_read(&t, SHARD);
+    assert_int_equal(txn_wait(x.client, &t, 1150, NULL), -ERR_TIMEOUT);
+    assert_int_equal(last_asked(), 3);
+}
+
 TEST(read_from_leader_turns_it_off)
 {
     struct fake *f = fake_create(3);
@@ -193,5 +203,5 @@ T_MAIN(T(an_address_is_local_if_this_machine_has_it), S(only_bulk_reads_go_to_th
        S(a_missing_replica_excludes_only_its_group_until_it_is_there),
        S(a_hung_node_gets_one_read_and_then_none_until_it_answers),
        S(a_restarted_node_is_used_again), S(a_read_stays_at_a_busy_node),
-       S(a_read_that_is_overtaken_for_too_long_goes_to_the_leader),
+       S(a_read_that_is_overtaken_for_too_long_goes_to_the_leader), S(a_read_outlasts_a_short_lag),
        S(read_from_leader_turns_it_off))
