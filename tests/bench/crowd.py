@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """crowd.py WORKLOAD SECONDS PROCESSES MOUNT... - the load of crowd.sh, with so many processes on each mount.
 
-Prints the operations a second, the slowest process's share of the mean, and the operations. Fails if the result is wrong.
+Prints the operations a second, the slowest process's share of the mean, and the transactions for each operation.
+Fails if the result is wrong.
 """
 import fcntl
 import multiprocessing
 import os
+import re
 import sys
 import time
 
@@ -25,6 +27,7 @@ class Workload:
 
     flags = None  # with which the shared file is kept open
     size = 0  # that it has at first
+    makers = ranks  # the processes whose mounts make the subdirectories
 
     def __init__(self, rank):
         self.rank = rank
@@ -62,6 +65,10 @@ class Maildir(Workload):
         draft, delivered = (f"{self.top}/{folder}/{self.rank}-{n}" for folder in (0, 1))
         save(draft)
         os.rename(draft, delivered)
+
+
+class CloseMaildir(Maildir):
+    makers = 1
 
 
 class OneFile(Workload):
@@ -122,6 +129,14 @@ def is_right_soon(workload, counts):
     return False
 
 
+def transactions():
+    """Reads and writes of all mounts so far, without waits for a key. Other filesystems have 0."""
+    try:
+        return sum(int(n) for mount in mounts for n in re.findall(rb"\d+", os.getxattr(mount, "raftfs.requests"))[:2])
+    except OSError:
+        return 0
+
+
 def main():
     kind = globals().get(name.title().replace("_", "")) or sys.exit(f"unknown workload: {name}")
     first = kind(0)
@@ -130,14 +145,15 @@ def main():
         if kind.size:
             file.truncate(kind.size)
     for rank in range(max(ranks, 2)):
-        os.mkdir(f"{kind(rank).top}/{rank}")
+        os.mkdir(f"{kind(rank % kind.makers).top}/{rank}")
     with multiprocessing.get_context("fork").Pool(ranks) as pool:
-        begin = time.monotonic()
+        before, begin = transactions(), time.monotonic()
         counts = pool.starmap(kind.run, [(kind(rank), begin + seconds) for rank in range(ranks)], chunksize=1)
         elapsed = time.monotonic() - begin
+    cost = (transactions() - before) / sum(counts)
     if not is_right_soon(first, counts):
         sys.exit(f"{name}: the result is wrong")
-    print(f"{sum(counts) / elapsed:.0f} {min(counts) * ranks / sum(counts):.2f} {sum(counts)}")
+    print(f"{sum(counts) / elapsed:.0f} {min(counts) * ranks / sum(counts):.2f} {cost:.1f}")
 
 
 main()
