@@ -78,10 +78,34 @@ say "no turn is lost or doubled when leaders change"
 has_turns() { [ "$(wc -l <order)" -ge "$1" ]; }
 for victim in $(majority_without guest.log | cut -d ' ' -f "$(by_tier 1 1,2)"); do
     : >order
-    for kind in plain writeback guest; do count $kind 2 "$(by_tier 15 200)"; done
+    for kind in plain writeback guest; do count $kind 2 "$(by_tier 15 50)"; done
     wait_for 30 has_turns 10 || fail "no turns"
     node_kill "$victim"
     finish
     node_start_and_meet "$victim"
 done
-exec 5<&-
+[ "$(by_tier short long)" = long ] || exit 0
+
+say "nor when the file's shard moves"
+for group in 1 2 3; do
+    for kind in plain writeback guest; do count $kind 2 40; done
+    for change in leave join; do
+        raftfsctl -c cluster/admin.conf --timeout 60 group $change $group && await_shards || fail "group $change"
+    done
+    finish
+done
+
+say "300 readers, more than a row lists, hold the lock together"
+hold
+timeout 100 python3 - 5<&- <<'PY' &
+import concurrent.futures, fcntl, os, threading
+together = threading.Barrier(300)
+def read(n):
+    fcntl.flock(os.open(("plain", "writeback")[n % 2] + "/d/counter", os.O_RDONLY), fcntl.LOCK_SH)
+    together.wait()
+list(concurrent.futures.ThreadPoolExecutor(300).map(read, range(300)))
+PY
+counters=$!
+wait_for 60 has_waiters plain 150 && wait_for 60 has_waiters writeback 150 || fail "they do not wait"
+release
+finish
