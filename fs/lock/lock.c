@@ -426,7 +426,9 @@ static int wait_listed(struct change_request *r)
 static int wait_unlisted(struct change_request *r)
 {
     const unsigned ms = r->row.n_woken ? WAITER_POLL_MS : WAIT_MS; /* they may have to be struck */
-    int rc = locks_await_change(r->vn->v, r->vn->ino, r->row.version, ms);
+    int rc = r->row.waiters.n == WAITERS_MAX ? waiting_pause(r->vn->v) : 0;
+    if (rc == 0)
+        rc = locks_await_change(r->vn->v, r->vn->ino, r->row.version, ms);
     r->next = ROW_READ;
     return rc < 0 ? rc : 1;
 }
@@ -468,7 +470,8 @@ static int set_lock(struct vnode *vn, const struct range *want, bool unlock, boo
     waiting_return_ticket(v, r.ticket);
     if (rc && r.ticket)
         waiting_withdraw(v, vn->ino);
-    g_clear_pointer(&r.ended, g_array_unref);
+    if (r.ended)
+        g_array_unref(r.ended);
     g_array_unref(r.row.list);
     return rc;
 }

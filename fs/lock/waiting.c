@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "fs/lock/waiting.h"
 
+#include <poll.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/rng.h"
 #include "fs/core/turn.h"
@@ -51,7 +52,8 @@ void waiting_destroy(struct lock_waits *w)
 {
     g_hash_table_unref(w->tickets);
     g_hash_table_unref(w->seen_due);
-    g_clear_pointer(&w->live, g_hash_table_unref);
+    if (w->live)
+        g_hash_table_unref(w->live);
     g_array_unref(w->withdrawals);
     pthread_cond_destroy(&w->wake);
     pthread_mutex_destroy(&w->lock);
@@ -87,6 +89,16 @@ void waiting_return_ticket(struct volume *v, uint32_t ticket)
     pthread_mutex_lock(&v->waiting->lock);
     g_hash_table_remove(v->waiting->tickets, GUINT_TO_POINTER(ticket));
     pthread_mutex_unlock(&v->waiting->lock);
+}
+
+int waiting_pause(struct volume *v)
+{
+    struct pollfd cancel = {.fd = volume_cancel() ? volume_cancel()->fd : -1, .events = POLLIN};
+    turn_give_up();
+    pthread_mutex_lock(&v->waiting->lock);
+    const int ms = (int)rng_below(&v->waiting->rng, WAITER_POLL_MS);
+    pthread_mutex_unlock(&v->waiting->lock);
+    return poll(&cancel, 1, ms) > 0 ? -EINTR : 0;
 }
 
 /* --- striking --- */
@@ -207,7 +219,8 @@ int waiting_find_ended(struct volume *v, const struct locks *l, uint64_t session
         return rc == -ETIMEDOUT ? 0 : rc;
     add_missing(l, session, live, ended);
     pthread_mutex_lock(&w->lock);
-    g_clear_pointer(&w->live, g_hash_table_unref);
+    if (w->live)
+        g_hash_table_unref(w->live);
     w->live = live;
     w->live_ns = clock_mono_ns();
     pthread_mutex_unlock(&w->lock);

@@ -17,6 +17,9 @@ uint32_t waiting_take_ticket(struct volume *v);
 void waiting_return_ticket(struct volume *v, uint32_t ticket); /* 0 is fine */
 /* Removes the records of returned tickets from this file's row, in the background. If that fails, they are struck. */
 void waiting_withdraw(struct volume *v, fs_ino ino);
+/* Sleeps for a random part of a poll, so that the requests for which a row has no room do not all read it at each
+ * change. 0 or -EINTR. */
+NODISCARD int waiting_pause(struct volume *v);
 
 /* Removes from a row that was just read the waiters that will not lock: those of this session whose tickets were
  * returned, and all of another session if this mount has found one of them due a poll ago, too. A waiter that is struck
