@@ -103,7 +103,10 @@ int txn_ask_outcome(struct client *c, struct txn *t, struct client_cancel *cance
     if (rc)
         return rc == -ERR_NOT_FOUND ? rc : -ERR_NO_SESSION;
     T_OK(dec_txn_reply(result, &t->arena, &t->reply));
-    return t->reply.status ? -ERR_NOT_FOUND : 0;
+    if (t->reply.status)
+        return -ERR_NOT_FOUND;
+    fake_note_turn(c, t, 0);
+    return 0;
 }
 
 int client_report_loss(struct client *c UNUSED)
