@@ -18,6 +18,7 @@
 #include <sys/stat.h>
 #include "cluster/base/level.h"
 #include "fs/cache/cache.h"
+#include "fs/core/turn.h"
 #include "fs/schema/schema.h"
 
 #define TXNS_IN_FLIGHT 8

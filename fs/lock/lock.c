@@ -5,7 +5,6 @@
  * session; one whose session has ended does not count and is removed by whoever meets it. While one
  * mount alone locks a file, it has the list (lock_delegation.h).
  */
-#include "fs/core/turn.h"
 #include "fs/lock/lock_delegation.h"
 #include "fs/lock/lockers.h"
 #include "fs/lock/waiting.h"

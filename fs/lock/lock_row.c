@@ -2,7 +2,6 @@
 #include "fs/lock/lock_row.h"
 
 #include "cluster/base/clock.h"
-#include "fs/core/turn.h"
 
 /* A row and its copy in a wake key stay below what a full disk accepts. */
 #define ROW_COPY_MAX KIB(4)

@@ -4,7 +4,6 @@
 #include <poll.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/rng.h"
-#include "fs/core/turn.h"
 #include "fs/lock/lock.h"
 
 /* A little less than a poll, which a node times in ticks. */
