@@ -145,7 +145,24 @@ TEST(a_job_ends_at_whichever_of_its_files_the_quota_of_jobs_is_full)
     }
 }
 
-T_MAIN(T(a_large_result_is_cloned_to_another_quota_and_counts_there),
+TEST(a_batch_whose_saved_work_fills_the_quota_can_be_submitted_again)
+{
+    struct rig g;
+    rig_begin(&g, 1);
+    rig_put(&g, "/in", "good\nbad\n");
+    T_OK(rig_submit(&g, "x",
+                    "input: /in\neach: line\ntries: 1\nmode: local\n"
+                    "map: [ $1 = good ] && cd $MR_OUT && touch $(seq 30)\n"));
+    assert_string_equal(rig_wait(&g, "x"), "failed");
+    limit(&g, "/jobs", "raftfs.quota.files", 0);
+    limit(&g, "/jobs", "raftfs.quota.files", used_by(&g, "/jobs").files + 1);
+    T_OK(rig_submit(&g, "x", "input: /in\nmap: cat\n"));
+    assert_string_equal(rig_wait(&g, "x"), "done");
+    rig_end(&g);
+}
+
+T_MAIN(T(a_batch_whose_saved_work_fills_the_quota_can_be_submitted_again),
+       T(a_large_result_is_cloned_to_another_quota_and_counts_there),
        T(a_large_result_that_does_not_fit_stays_in_out_and_leaves_nothing_behind),
        T(updates_go_on_when_a_quota_is_set_on_their_output),
        T(a_job_ends_at_whichever_of_its_files_the_quota_of_jobs_is_full))

@@ -3,6 +3,7 @@
 #include "tests/unit/mr/batch.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include "mr/service/coord/coord_impl.h"
 #include "mr/work_dir.h"
 
@@ -152,6 +153,25 @@ TEST(an_item_whose_output_was_edited_is_not_taken_over)
     rig_end(&b.g);
 }
 
+/* As after `sort -o` on it. */
+TEST(nothing_is_cut_out_of_a_part_that_was_edited_and_has_its_old_size)
+{
+    struct batch b;
+    struct volume_file *part;
+    batch_begin(&b, 1);
+    g_autoptr(GString) all = batch_numbers(BATCH_ITEMS);
+    batch_files(&b, BATCH_ITEMS);
+    run_with_bad_item(&b, FILES SKIP, "done");
+    T_OK(volume_file_open(b.g.v, batch_ino(&b, "/jobs/x/out/part-00000"), O_WRONLY, &b.g.who,
+                          &part));
+    assert_int_equal(volume_write(part, "1\n10000\n", 8, 0, &b.g.who), 8);
+    T_OK(volume_flush(part));
+    volume_file_close(part);
+    batch_resume(&b, "done");
+    batch_expect_output(&b, all->str);
+    rig_end(&b.g);
+}
+
 TEST(a_changed_side_input_and_a_reduce_are_refused)
 {
     struct batch b;
@@ -249,6 +269,39 @@ TEST(in_an_incremental_job_a_change_runs_only_its_own_item)
     rig_end(&b.g);
 }
 
+static uint64_t count_entries(struct batch *b, const char *dir)
+{
+    struct volume_attr a;
+    T_OK(volume_getattr(b->g.v, batch_ino(b, dir), &a));
+    return a.entries;
+}
+
+/* The last item of the first task fails, and is tried again in each update. */
+TEST(updates_that_keep_failing_take_no_more_room_and_lose_no_item)
+{
+    for (unsigned skips = 0; skips < 2; skips++) {
+        struct batch b;
+        uint64_t used = 0;
+        batch_begin(&b, 1);
+        batch_files(&b, 128);
+        batch_run(&b, skips ? FILES KEEP "skip-bad: 1\n" : FILES KEEP, "kept");
+        batch_flag(&b, "bad-bad", true);
+        if (skips)
+            (void)batch_update(&b, "110", "bad\n");
+        batch_save(&b, "102", "bad\n");
+        T_EVENTUALLY(batch_says(&b, "error", "last result stays"));
+        for (unsigned i = 0; i < 4; i++) {
+            batch_resume(&b, "kept");
+            const uint64_t now = count_saved_rows(&b) + count_entries(&b, "/jobs/x/.work-1");
+            assert_true(i < 2 || now <= used);
+            used = now;
+        }
+        assert_string_equal(batch_update(&b, "102", "good\n"), skips ? "bad\ngood\n" : "good\n");
+        assert_string_equal(rig_read(&b.g, "/jobs/x/out/103"), "103\n");
+        rig_end(&b.g);
+    }
+}
+
 TEST(an_incremental_job_that_was_killed_is_kept_again)
 {
     struct batch b;
@@ -296,6 +349,45 @@ TEST(below_level_9_nothing_is_saved)
     rig_end(&b.g);
 }
 
+struct ambush {
+    struct batch *b;
+    _Atomic bool done;
+};
+
+/* Kills the job once its record names a work directory, which is before any task has a record. */
+static void kill_in_first_plan(void *ambush)
+{
+    struct ambush *x = ambush;
+    struct rig *g = &x->b->g;
+    struct arena a CLEANUP(arena_finish) = {0};
+    struct state st;
+    struct job_record j;
+    uint64_t version;
+    if (state_init(&st, g->client, NULL) == 0 &&
+        state_job(&st, &a, bytes_str("x"), &j, &version) == 0 && j.work_dir)
+        x->done = rig_ctl(g, "x", "kill") == 0;
+    else
+        fake_before_write_by(g->node[1]->door->client, g->node[1]->coord->thread,
+                             kill_in_first_plan, x);
+}
+
+TEST(a_job_that_was_killed_during_its_plan_gets_its_side_inputs)
+{
+    struct batch b;
+    struct ambush x = {&b};
+    batch_begin(&b, 1);
+    batch_files(&b, 1);
+    rig_put(&b.g, "/table", "a\n");
+    T_OK(rig_submit(&b.g, "y", "input: /in\nmap: cat\n")); /* The coordinator must be up. */
+    assert_string_equal(rig_wait(&b.g, "y"), "done");
+    kill_in_first_plan(&x);
+    T_OK(rig_submit(&b.g, "x", "input: /in\nmap: cat $1 table\nfiles: /table\n" FILES));
+    T_EVENTUALLY(x.done);
+    batch_resume(&b, "done");
+    batch_expect_output(&b, "100\na\n");
+    rig_end(&b.g);
+}
+
 struct stall {
     struct client *client;
     pthread_t thread; /* of the first coordinator */
@@ -340,7 +432,10 @@ TEST(a_coordinator_may_be_replaced_while_it_plans_a_resumed_job)
     }
 }
 
-T_MAIN(T(its_own_result_is_no_new_input), T(below_level_9_nothing_is_saved),
+T_MAIN(T(nothing_is_cut_out_of_a_part_that_was_edited_and_has_its_old_size),
+       T(updates_that_keep_failing_take_no_more_room_and_lose_no_item),
+       T(a_job_that_was_killed_during_its_plan_gets_its_side_inputs),
+       T(its_own_result_is_no_new_input), T(below_level_9_nothing_is_saved),
        T(a_coordinator_may_be_replaced_while_it_plans_a_resumed_job),
        T(only_the_skipped_item_runs_and_the_result_is_that_of_a_new_job),
        T(a_failed_task_keeps_the_items_before_the_failure),
