@@ -8,6 +8,7 @@ fuzz_targets = {
   'archive_toc': [['no_crc.c'], [store_dep]],
   'pattern': [[], [mr_base_dep]],
   'table': [[], [mr_table_dep]],
+  'journal': [['../../mr/service/worker/compress.c'], [mr_task_dep]],
   'partial': [[], [mr_task_dep]],
   'glob': [['../../mr/glob.c', '../../mr/location.c'], [mr_base_dep]],
   'rows': [['../../fs/acl/acl.c', '../../fs/acl/capability.c', '../../fs/schema/schema.c', '../../fs/schema/siphash.c', '../../mr/schema.c'], [base_dep]],

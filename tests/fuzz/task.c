@@ -32,6 +32,7 @@ void fuzz_one(struct bytes in)
     g_byte_array_free(p.frames, TRUE);
     enc_finish(&p.header);
     enc_finish(&p.columns);
+    enc_finish(&a.journal.report);
     g_ptr_array_unref(a.missing);
     g_byte_array_unref(a.skipped);
 }
@@ -48,6 +49,8 @@ void fuzz_seeds(void)
 
     add(&e, TASK_PROGRESS, "0123456789abcdef", 16);
     add(&e, TASK_COUNTER, "01234567name", 12);
+    add(&e, TASK_JOURNAL, "\00001234567", 9);
+    add(&e, TASK_JOURNAL, "", 0);
     add(&e, TASK_DONE, "01234567", 8);
     fuzz_seed(enc_view(&e));
     enc_reset(&e);
