@@ -32,7 +32,7 @@ void enc_journal_entry(struct enc *e, const struct journal_entry *x)
     enc_bytes(e, x->reason);
     enc_bytes(e, x->message);
     enc_u64(e, x->part);
-    enc_u64(e, x->part_bytes);
+    enc_u64(e, x->part_version);
     enc_u64(e, x->offset);
     enc_u64(e, x->printed);
     enc_bytes(e, x->counters);
@@ -52,7 +52,7 @@ bool dec_journal_entry(struct dec *d, struct journal_entry *ret)
     x.reason = dec_bytes(&fields);
     x.message = dec_bytes(&fields);
     x.part = dec_u64(&fields);
-    x.part_bytes = dec_u64(&fields);
+    x.part_version = dec_u64(&fields);
     x.offset = dec_u64(&fields);
     x.printed = dec_u64(&fields);
     x.counters = dec_bytes(&fields);

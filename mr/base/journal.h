@@ -30,10 +30,10 @@ struct journal_entry {
     /* Of ITEM_SKIPPED, for the file `skipped`: */
     struct bytes reason, message;
     /* Of ITEM_DONE: */
-    uint64_t part, part_bytes; /* the inode and the size of the file with its standard output */
-    uint64_t offset, printed;  /* where that is, after decompression, and its length */
-    struct bytes counters;     /* lines for standard error */
-    struct bytes files;        /* a sequence of struct journal_file */
+    uint64_t part, part_version; /* the file with its standard output, and its data version */
+    uint64_t offset, printed;    /* where that is, after decompression, and its length */
+    struct bytes counters;       /* lines for standard error */
+    struct bytes files;          /* a sequence of struct journal_file */
 };
 
 /* A file of $MR_OUT. raftfs-task knows only its name. */

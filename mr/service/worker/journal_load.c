@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Gives a task of `each` what earlier attempts have made of its items (TASK_JOURNAL_FILE). An item whose output a user
- * has removed, or changed in size, is left out, and so it runs again.
+ * Gives a task of `each` what earlier attempts have made of its items (TASK_JOURNAL_FILE). An item is left out, and so
+ * runs again, if a user has written to the part with what it printed, or has removed or resized one of its files.
  */
 #include "mr/service/worker/attempt_impl.h"
 
@@ -19,7 +19,7 @@
 
 /* The range of an earlier attempt's output that the entries need. */
 struct excerpt {
-    uint64_t part, part_bytes;
+    uint64_t part, part_version;
     uint64_t from, to;
     uint64_t local; /* where it begins in TASK_PRINTED_FILE */
     bool copied, intact;
@@ -41,13 +41,12 @@ struct loader {
 /* --- the output of finished items ------------------------------------------------------------- */
 
 /* 1, 0 or a negative errno. */
-static int has_size(const struct attempt *a, fs_ino ino, uint64_t size)
+static int exists(const struct attempt *a, fs_ino ino, struct volume_attr *ret)
 {
-    struct volume_attr attr;
-    int no = volume_getattr(a->door->volume, ino, &attr);
+    int no = volume_getattr(a->door->volume, ino, ret);
     if (no < 0)
         return no == -ENOENT || no == -ESTALE ? 0 : no;
-    return attr.nlink && attr.size == size;
+    return ret->nlink > 0;
 }
 
 static int check_files(void *loader, size_t i)
@@ -55,9 +54,11 @@ static int check_files(void *loader, size_t i)
     const struct loader *l = loader;
     const struct journal_entry *x = l->entries->pdata[i];
     struct journal_file f;
+    struct volume_attr attr;
     int no = 1;
     for (struct dec d = dec_of(x->files); no > 0 && dec_journal_file(&d, &f);)
-        no = has_size(l->a, f.ino, f.size);
+        if ((no = exists(l->a, f.ino, &attr)) > 0)
+            no = attr.size == f.size;
     l->intact[i] = no > 0;
     return MIN(no, 0);
 }
@@ -67,7 +68,7 @@ static void widen_excerpt(struct loader *l, const struct journal_entry *x)
     struct excerpt *e = g_hash_table_lookup(l->excerpts, &x->part);
     if (!e) {
         e = arena_array(&l->a->arena, 1, sizeof *e);
-        *e = (struct excerpt){x->part, x->part_bytes, x->offset};
+        *e = (struct excerpt){x->part, x->part_version, x->offset};
         g_hash_table_insert(l->excerpts, &e->part, e);
     }
     e->from = MIN(e->from, x->offset);
@@ -87,12 +88,13 @@ static void take_bytes(void *loader, const uint8_t *p, size_t n)
 }
 
 /* 0 or a negative errno. */
-static int read_excerpt(struct loader *l, struct excerpt *e, struct volume_file *part)
+static int read_excerpt(struct loader *l, struct excerpt *e, struct volume_file *part,
+                        uint64_t size)
 {
     const enum compression how = l->a->spec->out_compression;
     struct expander *expander = how ? expander_create(how, take_bytes, l) : NULL;
     g_autofree uint8_t *buf = g_malloc(CHUNK);
-    const uint64_t end = how ? e->part_bytes : e->to;
+    const uint64_t end = how ? size : e->to;
     int64_t n = 0;
     int ended = 0;
     l->excerpt = e;
@@ -116,15 +118,16 @@ static int read_excerpt(struct loader *l, struct excerpt *e, struct volume_file 
 static int copy_excerpt(struct loader *l, struct excerpt *e)
 {
     struct volume_file *part;
+    struct volume_attr attr;
     e->copied = true;
     e->local = l->written;
-    int no = attempt_has_space(l->a, e->to - e->from) ? has_size(l->a, e->part, e->part_bytes) : 0;
-    if (no <= 0)
-        return no;
+    int no = attempt_has_space(l->a, e->to - e->from) ? exists(l->a, e->part, &attr) : 0;
+    if (no <= 0 || attr.data_version != e->part_version)
+        return MIN(no, 0);
     no = volume_file_open(l->a->door->volume, e->part, O_RDONLY, &l->a->who.owner, &part);
     if (no < 0)
         return no;
-    no = read_excerpt(l, e, part);
+    no = read_excerpt(l, e, part, attr.size);
     volume_file_close(part);
     return no;
 }

@@ -12,6 +12,7 @@
 struct recorder {
     struct attempt *a;
     uint64_t printed; /* by all items; a header row may precede that in the output */
+    uint64_t part_version;
     struct enc entries;
     GArray *adopted; /* of struct journal_file */
 };
@@ -45,7 +46,7 @@ static bool find_printed(const struct recorder *r, struct journal_entry *x)
                        x->offset > r->printed - x->printed))
         return false;
     x->part = a->end.out_ino;
-    x->part_bytes = a->end.out_bytes;
+    x->part_version = r->part_version;
     x->offset = x->printed ? x->offset + a->journal.output_bytes - r->printed : 0;
     return true;
 }
@@ -87,6 +88,16 @@ static void record(struct recorder *r, struct journal_entry x)
         enc_journal_entry(&r->entries, &x);
 }
 
+static int find_part_version(struct recorder *r)
+{
+    struct volume_attr attr;
+    int no = volume_getattr(r->a->door->volume, r->a->end.out_ino, &attr);
+    if (no < 0)
+        return err_from_errno(-no);
+    r->part_version = attr.data_version;
+    return 0;
+}
+
 static int put_rows(struct attempt *a, struct bytes all)
 {
     int rc = 0;
@@ -106,6 +117,8 @@ static int store(struct attempt *a, struct dec report, bool wins)
     struct recorder r = {a, dec_u64(&report), .adopted = adopted};
     struct journal_entry x;
     int rc = wins ? 0 : attempt_extra(a);
+    if (rc == 0 && r.printed && a->end.out_ino)
+        rc = find_part_version(&r);
     while (rc == 0 && dec_journal_entry(&report, &x)) {
         record(&r, x);
         if (r.entries.n > 8 * JOURNAL_BYTES_MAX || adopted->len > EXTRA_MAX)
