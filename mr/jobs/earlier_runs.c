@@ -110,13 +110,14 @@ int earlier_runs_keep(struct submit *s, const struct job_record *old)
                    (const char *)s->name.p);
         return -EEXIST;
     }
-    if (there || no == -ENOENT)
-        no = keep_texts(s, old);
+    if (!there && no != -ENOENT)
+        return no;
+    /* Saved work goes first, because it may fill a quota or the disks. */
+    if (resume_has_work(&s->st, old))
+        clean_old(s, old);
+    no = keep_texts(s, old);
     if (no == 0 && there && attr.ino == old->dir)
         no = move_to_history(s, old);
-    else if (no == 0 &&
-             resume_has_work(&s->st, old)) /* It was moved or removed with its saved work. */
-        clean_old(s, old);
     return no;
 }
 
