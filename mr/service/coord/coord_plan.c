@@ -334,7 +334,8 @@ int coord_plan(struct coord *c, struct coord_job *j)
     struct incremental k = {0};
     const struct search_result *found = NULL;
     bool update = incremental_has_result(j);
-    bool replans = incremental_replaces(j) && j->rec.work_dir; /* A job may be killed before its first plan. */
+    /* A job may be killed before or during its first plan. */
+    bool replans = update || (j->rec.resumed && j->rec.started_ns);
     int rc = replans ? incremental_load(c, j, &k) : 0;
     if (rc < 0 || (update && !incremental_is_due(c, j, &k)))
         return rc;
