@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mr/service/journal_rows.h"
 
-static uint32_t first_generation(const struct task_record *t)
+#include "mr/service/task_state.h"
+
+uint32_t journal_first_generation(const struct task_record *t)
 {
-    if (t->winner)
-        return generation_of_attempt(t->winner);
-    return generation_of_restart(t->n_attempts ? t->attempts[0].number - 1 : t->started);
+    const uint32_t first = task_first_current(t);
+    return t->winner ? generation_of_attempt(first) : generation_of_restart(first - 1);
 }
 
 /* An attempt that could not record its end may have removed its files. */
@@ -32,9 +33,10 @@ int journal_rows_load(struct state *s, struct arena *a, struct bytes name, uint6
     struct enc joined CLEANUP(enc_finish) = {0};
     struct state_pair *rows;
     size_t n = 0;
-    int rc = state_scan(s, &own,
-                        key_journal(&own, s->shards, name, epoch, t->index, first_generation(t), 0),
-                        key_journal(&own, s->shards, name, epoch, t->index + 1, 0, 0), &rows, &n);
+    int rc = state_scan(
+        s, &own,
+        key_journal(&own, s->shards, name, epoch, t->index, journal_first_generation(t), 0),
+        key_journal(&own, s->shards, name, epoch, t->index + 1, 0, 0), &rows, &n);
     for (size_t i = 0; i < n && rc == 0; i++) {
         const uint32_t generation = generation_of_row(&rows[i]);
         enc_raw(&joined, rows[i].value.p, rows[i].value.n);

@@ -35,6 +35,8 @@ static inline struct item_key item_key_of_file(const struct split_record *s)
     return item_key_of(s->path, bytes_of(pin, sizeof pin));
 }
 
+/* Earlier journals of the task are obsolete. */
+uint32_t journal_first_generation(const struct task_record *t);
 /* Adds what the task has saved since its last restart. The text of the entries is in the arena. */
 NODISCARD int journal_rows_load(struct state *s, struct arena *a, struct bytes name, uint64_t epoch,
                                 const struct task_record *t, struct journal *to);

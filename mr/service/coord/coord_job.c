@@ -264,8 +264,8 @@ static int job_with_tasks(struct coord *c, struct coord_job *j, bool *ret_again)
     if (rc < 0)
         return rc;
     job_stay(c, j);
+    j->spares = spares_find(c, j);
     if (j->rec.state == JOB_COMMITTING) {
-        j->spares = spares_find(c, j);
         rc = coord_has_many_files(c, j);
         if (rc > 0)
             background_start(c, j, coord_publish);

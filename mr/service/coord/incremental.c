@@ -124,6 +124,8 @@ int incremental_fail(struct coord *c, struct coord_job *j, const char *text)
     int rc = incremental_load(c, j, &k);
     if (rc < 0)
         return rc;
+    if (j->maps) /* It is retried without end, and each try may leave files. */
+        incremental_cleanup(c, j);
     uint64_t now = clock_wall_ns();
     const struct bytes before = j->rec.error;
     j->rec.error = bytes_str(

@@ -123,7 +123,7 @@ NODISCARD int incremental_replace_out(struct coord *c, struct coord_job *j, stru
 /* incremental_cleanup.c. Removes the directory if it holds nothing but a result. */
 void incremental_remove_result(struct volume *v, fs_ino parent, const char *name,
                                const struct volume_caller *who);
-/* Removes the files of superseded attempts. */
+/* Removes the files of superseded attempts, at the end of an update. It needs the tasks and j->spares. */
 void incremental_cleanup(struct coord *c, const struct coord_job *j);
 /* Called when the result is published; queues the job for the next listing. error: why
  * publishing at `output` has failed, which is retried later; or NULL. */

@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Removes the output files and logs of an incremental job's superseded attempts. Those of each
- * task's last winner stay. Attempt numbers only grow, so this is safe even in a deposed
- * coordinator.
+ * task's last winner stay, and so does the saved work of unfinished tasks. Attempt numbers only
+ * grow, so this is safe even in a deposed coordinator.
  */
 #include "mr/work_dir.h"
 #include "mr/destination.h"
 #include "mr/service/coord/incremental.h"
 #include "mr/service/coord/spares.h"
 #include "mr/service/journal_rows.h"
+#include "mr/service/task_state.h"
 
 #include <stdio.h>
 
@@ -18,34 +19,63 @@ struct cleanup {
     struct volume *v;
     const struct coord_job *j;
     struct volume_caller who;
+    GHashTable *saved; /* the inodes that the journals of unfinished tasks name */
 };
 
-/* The winning attempt of a task; 0: none. */
-static uint32_t winner_of(const struct cleanup *t, char kind, uint32_t task)
+/* As task_first_current; 0: there is no such task. */
+static uint32_t first_current(const struct cleanup *t, char kind, uint32_t task)
 {
     const struct coord_job *j = t->j;
     if (kind == TASK_MAP)
-        return task < j->rec.maps ? j->maps[task].rec.winner : 0;
-    return kind == TASK_REDUCE && task < j->rec.reduces ? j->reduces[task].rec.winner : 0;
+        return task < j->rec.maps ? task_first_current(&j->maps[task].rec) : 0;
+    return kind == TASK_REDUCE && task < j->rec.reduces ? task_first_current(&j->reduces[task].rec)
+                                                        : 0;
+}
+
+static void add_inode(GHashTable *to, fs_ino ino)
+{
+    g_hash_table_add(to, g_memdup2(&ino, sizeof ino));
+}
+
+static int find_saved(struct coord *c, struct cleanup *t, const struct task_record *task)
+{
+    struct arena a CLEANUP(arena_finish) = {0};
+    struct journal *saved CLEANUP(journal_destroy) = journal_create();
+    int rc = journal_rows_load(&c->state, &a, t->j->name, t->j->rec.epoch, task, saved);
+    for (guint i = 0; i < saved->entries->len; i++) {
+        const struct journal_entry *x = saved->entries->pdata[i];
+        struct journal_file f;
+        if (x->printed)
+            add_inode(t->saved, x->part);
+        for (struct dec d = dec_of(x->files); dec_journal_file(&d, &f);)
+            add_inode(t->saved, f.ino);
+    }
+    return rc;
 }
 
 /* r-00003.2 */
 static bool is_superseded(const void *cleanup, const char *name)
 {
+    const struct cleanup *t = cleanup;
+    struct volume_attr attr;
     uint32_t task, attempt;
     char kind;
-    return sscanf(name, "%c-%u.%u", &kind, &task, &attempt) == 3 &&
-           attempt < winner_of(cleanup, kind, task);
+    if (sscanf(name, "%c-%u.%u", &kind, &task, &attempt) != 3 ||
+        attempt >= first_current(t, kind, task))
+        return false;
+    return !g_hash_table_size(t->saved) ||
+           (volume_lookup(t->v, t->j->rec.work_dir, name, &attr) == 0 &&
+            !g_hash_table_contains(t->saved, &attr.ino));
 }
 
 /* tasks/r-00003/2/stderr */
-static void remove_task_logs(struct cleanup *t, fs_ino task_dir, uint32_t winner)
+static void remove_task_logs(struct cleanup *t, fs_ino task_dir, uint32_t first)
 {
     GArray *names = dir_entries(t->v, task_dir);
     for (guint i = 0; i < names->len; i++) {
         const char *name = g_array_index(names, struct dir_entry, i).name;
         struct volume_attr dir;
-        if (!g_ascii_isdigit(*name) || g_ascii_strtoull(name, NULL, 10) >= winner ||
+        if (!g_ascii_isdigit(*name) || g_ascii_strtoull(name, NULL, 10) >= first ||
             volume_lookup(t->v, task_dir, name, &dir) < 0)
             continue;
         (void)!volume_unlink(t->v, dir.ino, "stderr", &t->who);
@@ -64,9 +94,9 @@ static void remove_logs(struct cleanup *t)
         const char *name = g_array_index(names, struct dir_entry, i).name;
         uint32_t task;
         char kind;
-        if (sscanf(name, "%c-%u", &kind, &task) == 2 && winner_of(t, kind, task) > 1 &&
+        if (sscanf(name, "%c-%u", &kind, &task) == 2 && first_current(t, kind, task) > 1 &&
             volume_lookup(t->v, all.ino, name, &dir) == 0)
-            remove_task_logs(t, dir.ino, winner_of(t, kind, task));
+            remove_task_logs(t, dir.ino, first_current(t, kind, task));
     }
     g_array_unref(names);
 }
@@ -100,7 +130,7 @@ static void remove_rows(struct coord *c, const struct cleanup *t, enum task_kind
 static bool is_obsolete_list(const struct cleanup *t, enum task_kind kind, uint32_t task,
                              uint32_t attempt)
 {
-    return attempt < winner_of(t, (char)kind, task) && !spares_hold(t->j, kind, task, attempt);
+    return attempt < first_current(t, (char)kind, task) && !spares_hold(t->j, kind, task, attempt);
 }
 
 /* The lists of files in $MR_OUT. */
@@ -111,10 +141,10 @@ static void remove_extra_lists(struct coord *c, const struct cleanup *t, enum ta
     remove_rows(c, t, kind, lo, hi, is_obsolete_list);
 }
 
-static bool is_obsolete_journal(const struct cleanup *t, enum task_kind kind, uint32_t task,
+static bool is_obsolete_journal(const struct cleanup *t, enum task_kind kind UNUSED, uint32_t task,
                                 uint32_t generation)
 {
-    return generation < generation_of_attempt(winner_of(t, (char)kind, task));
+    return generation < journal_first_generation(&t->j->maps[task].rec);
 }
 
 static void remove_journals(struct coord *c, const struct cleanup *t)
@@ -130,22 +160,26 @@ static uint64_t count_superseded(const struct state_task *t, uint32_t n)
 {
     uint64_t sum = 0;
     for (uint32_t i = 0; i < n; i++)
-        sum += t[i].rec.winner - 1;
+        sum += task_first_current(&t[i].rec) - 1;
     return sum;
 }
 
 /* An update that has only added tasks leaves nothing to remove, so it lists no directory. */
 void incremental_cleanup(struct coord *c, const struct coord_job *j)
 {
-    struct cleanup t = {.v = c->door->volume, .j = j};
+    g_autoptr(GHashTable) saved = g_hash_table_new_full(ino_hash, g_int64_equal, g_free, NULL);
+    struct cleanup t = {.v = c->door->volume, .j = j, .saved = saved};
     t.who = (struct volume_caller){
         .uid = j->rec.uid, .gid = j->rec.gid, .capable = job_is_privileged(&j->rec)};
     const uint64_t superseded =
         count_superseded(j->maps, j->rec.maps) + count_superseded(j->reduces, j->rec.reduces);
     if (j->spares && j->spares->cleaned_attempts == superseded)
         return;
+    for (uint32_t i = 0; j->spec->each && i < j->rec.maps; i++)
+        if (!j->maps[i].rec.winner && find_saved(c, &t, &j->maps[i].rec) < 0)
+            return;
     const struct file_removal r = {t.v, &t.who, UINT64_MAX, is_superseded, &t};
-    if (remove_files(&r, j->rec.work_dir) == 0 && j->spares)
+    if (remove_files(&r, j->rec.work_dir) == 0 && j->spares && !g_hash_table_size(saved))
         j->spares->cleaned_attempts = superseded;
     if (j->spec->incremental)
         remove_logs(&t);

@@ -13,8 +13,8 @@
 #define SLOTS_MAX      256      /* More would make too many small tasks. */
 #define TASK_BYTES     MIB(256) /* bounds the work that a lost attempt wastes */
 #define FULL_TASKS_MAX 10000    /* Beyond so many, the limits of a task grow. */
-/* The plan of an incremental job must not change with the slots, and a changed item runs the others
- * of its task again. */
+/* The plan of an incremental job must not change with the slots, and a changed item makes its task
+ * copy the output of the others, or with a reduce run them again. */
 #define INCREMENTAL_SLOTS 8
 #define INCREMENTAL_ITEMS 64
 
