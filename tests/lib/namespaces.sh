@@ -16,6 +16,7 @@
 #   cut_off X             nothing of other nodes reaches X, nor X's them; clients reach it
 #   net_heal              all links work again
 #   net_limit MBIT        each link carries so many Mbit/s in each direction
+#   net_unlimit           removes these limits
 #   net_sent              prints the bytes that all have sent
 #   limit_device MBIT DEVICE [NAMESPACE]   limits what any device sends; needs no net_make
 
@@ -84,6 +85,11 @@ limit_device() { tc ${3:+-n "$3"} qdisc replace dev "$2" root tbf rate "${1}mbit
 net_limit() {
     for x in $net_names; do
         limit_device "$1" eth0 "$net_tag.$x" && limit_device "$1" "p$x" "$net_tag.s" || skip "cannot limit a link"
+    done
+}
+net_unlimit() {
+    for x in $net_names; do
+        tc -n "$net_tag.$x" qdisc del dev eth0 root && tc -n "$net_tag.s" qdisc del dev "p$x" root || fail "tc"
     done
 }
 net_sent() { ip -n "$net_tag.s" -json -stats link show master br0 | jq 'map(.stats64.rx.bytes) | add'; }
