@@ -21,7 +21,8 @@
 #include "cluster/client/impl.h"
 #include "cluster/base/progress.h"
 
-#define LAST_LOOK_MS 2 /* for a reply that has arrived while the thread did something else */
+#define LAST_LOOK_MS    2    /* for a reply that has arrived while the thread did something else */
+#define TRANSFER_GAP_MS 2000 /* TCP may pause for so long on a link that is full */
 
 struct client_call *call_create(struct client *c, unsigned expect)
 {
@@ -204,6 +205,8 @@ static void note_no_reply(struct client *c, struct client_call *call)
         return;
     if (call->seq && is_large(call) && acked_ns > call->moved_ns)
         count_progress(call);
+    if (is_large(call))
+        c->nodes[call->node].transfer_ns = moved_ns;
     call->moved_ns = moved_ns;
     if (!call->seq && is_large(call)) /* a reply that is arriving is good, whoever leads by now */
         call->hearsay_ns = moved_ns + call->patience_ms * UINT64_C(1000000);
@@ -227,10 +230,10 @@ static int send_once(struct client *c, struct client_call *call, uint64_t deadli
     call->sent_ns = call->moved_ns = clock_mono_ns();
     call->hearsay_ns = call->sent_ns + call->patience_ms * UINT64_C(1000000);
     r = pool_send(call, deadline_first(deadline_ns, deadline_in(call->attempt_ms)), cancel);
-    if (r == -ERR_TIMEOUT)
+    if (r == -ERR_TIMEOUT) { /* the rest can go out while it waits for the reply */
         note_no_reply(c, call);
-    if (r == -ERR_TIMEOUT && !call->once) /* the rest can go out while it waits for the reply */
-        r = check_attempt(c, call);
+        r = call->once ? 0 : check_attempt(c, call);
+    }
     if (r < 0) {
         pool_quit(c, call, false);
         return r;
@@ -520,6 +523,41 @@ int call_run(struct client *c, struct client_call *call, uint64_t deadline_ns,
     return 0;
 }
 
+/* The deadline of call_ask, postponed by the bytes that have moved so far. */
+static uint64_t ask_deadline(const struct client *c, const struct client_call *call,
+                             uint64_t deadline_ns)
+{
+    uint64_t moved_ns = is_large(call) && call->moved_ns > call->sent_ns ? call->moved_ns : 0;
+
+    if (!deadline_ns || !call->silence_ms)
+        return deadline_ns;
+    if (call->queues) {
+        const uint64_t transfer_ns = c->nodes[call->node].transfer_ns;
+        moved_ns = MAX(moved_ns, MIN(transfer_ns, deadline_ns + OVERTAKEN_MS * UINT64_C(1000000)));
+    }
+    return MAX(deadline_ns, moved_ns + call->silence_ms * UINT64_C(1000000));
+}
+
+static int ask_attempt(struct client *c, struct client_call *call, uint64_t deadline_ns,
+                       struct client_cancel *cancel, struct errmsg *msg)
+{
+    int r;
+
+    /* On a full link a dial may take longer than it is given. */
+    do {
+        *msg = (struct errmsg){0};
+        r = send_once(c, call, ask_deadline(c, call, deadline_ns), cancel, msg);
+    } while (r == -ERR_TIMEOUT && call->queues && !call->ever_sent &&
+             ms_since(c->nodes[call->node].transfer_ns) < TRANSFER_GAP_MS &&
+             !deadline_over(ask_deadline(c, call, deadline_ns)));
+    if (r < 0)
+        return r;
+    do
+        r = receive_frame(c, call, ask_deadline(c, call, deadline_ns), cancel);
+    while (r == -ERR_TIMEOUT && !deadline_over(ask_deadline(c, call, deadline_ns)));
+    return r;
+}
+
 int call_ask(struct client *c, struct client_call *call, unsigned node, uint64_t deadline_ns,
              struct client_cancel *cancel, struct errmsg *msg)
 {
@@ -529,9 +567,7 @@ int call_ask(struct client *c, struct client_call *call, unsigned node, uint64_t
     do {
         struct errmsg why = {0};
         uint32_t via = reroute_via(&c->nodes[node].path);
-        r = send_once(c, call, deadline_ns, cancel, &why);
-        if (r == 0)
-            r = receive_frame(c, call, deadline_ns, cancel);
+        r = ask_attempt(c, call, deadline_ns, cancel, &why);
         if (r == 0)
             return 0;
         if (why.text[0])

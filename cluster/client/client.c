@@ -514,6 +514,7 @@ int client_ask_node_msg(struct client *c, uint32_t node, unsigned type, struct b
     if (at < 0)
         return errmsg_set(msg, -ERR_NOT_FOUND, "no node n%u in the configuration", node);
     call->patient = true;
+    call->silence_ms = timeout_ms;
     size_t begin = frame_begin(&call->frame);
     enc_raw(&call->frame, body.p, body.n);
     frame_end(&call->frame, begin, type, call->ticket.id);
@@ -539,7 +540,9 @@ int client_ask_once(struct client *c, struct client_once *o, unsigned *ret_type,
     if (o->waits)
         call->kind = CALL_WAIT;
     call->once = true;
-    call->attempt_ms = ONCE_MS;
+    call->queues = o->queues;
+    call->silence_ms = o->timeout_ms;
+    call->attempt_ms = PATIENCE_MS; /* so that it watches its bytes also while the socket is full */
     size_t begin = frame_begin(&call->frame);
     enc_raw(&call->frame, o->body.p, o->body.n);
     enc_raw(&call->frame, o->tail.p, o->tail.n);

@@ -278,7 +278,8 @@ NODISCARD int client_wait_key(struct client *c, struct txn *t, struct bytes key,
 
 /* One request to one node by id (mr's FETCH, NODE_STATUS), one answer; no retry, but for an idle
  * connection that turns out closed. The body of the answer is in *ret (unref it); it has at least
- * the two bytes of a status. -ERR_UNREACHABLE, -ERR_TIMEOUT, ... */
+ * the two bytes of a status. The time-out starts anew whenever a part of the request or the answer
+ * gets through. -ERR_UNREACHABLE, -ERR_TIMEOUT, ... */
 NODISCARD int client_ask_node(struct client *c, uint32_t node, unsigned type, struct bytes body,
                               unsigned timeout_ms, unsigned *ret_type, struct buf **ret);
 /* The same, and msg says why it failed. */
@@ -296,6 +297,9 @@ struct client_once {
     struct bytes tail;            /* the rest of the body, if that is in two pieces */
     bool waits;                   /* its answer may take hours, and is small */
     bool small;                   /* .. is less than 64 KiB, and so is the request */
+    /* It may be queued behind the large requests of other threads to that node. While those move, it
+     * dials again, and its time-out is postponed by up to a minute. */
+    bool queues;
     unsigned timeout_ms;          /* 0: none, not even for a node that hangs */
     struct client_cancel *cancel; /* may be NULL */
     bool sent;                    /* result, also after an error */

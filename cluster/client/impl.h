@@ -47,7 +47,6 @@
 #define OVERTAKEN_MS   60000 /* for so long the bytes of later calls extend a large one's attempt */
 #define BACKOFF_MIN_MS 10
 #define BACKOFF_MAX_MS 200
-#define ONCE_MS        60000 /* for the sending of a request that is not sent again */
 #define WAIT_GRACE_MS  500   /* for the way of the answer that a wait's time is over */
 #define UNASKED_MS     10000 /* for what has no deadline of the caller's: sessions */
 
@@ -93,6 +92,7 @@ struct client_node {
     struct client_reroute path;
     struct slowness slowness;
     uint64_t suspected_ns; /* atomic: when mere silence last started a search for a detour */
+    _Atomic uint64_t transfer_ns; /* when a large call that takes long was last seen to move */
 };
 
 struct ear; /* listen.c */
@@ -191,6 +191,7 @@ struct client_call {
     bool speculative; /* a read for which ERR_DELEGATED is final */
     bool once;        /* call_ask: it must not be executed twice, and has no name */
     bool patient;     /* call_ask: no other node will do, so it waits for the search for a detour */
+    bool queues;      /* call_ask: see client_once */
     bool searches;    /* the read of leader_search */
     bool timeout_is_answer;
     bool anywhere;  /* a read that is asked of the closest node; not any more if that fails */
@@ -200,6 +201,7 @@ struct client_call {
     struct client_group *only;  /* not NULL: it goes to this one, wherever shards lie */
     struct client_group *group; /* that it was last aimed at */
     unsigned attempt_ms, patience_ms;
+    unsigned silence_ms; /* call_ask waits at least so long after its bytes last moved; or 0 */
     struct slowness slowness; /* of this request: a node may be quick to answer all others */
     bool urgent;              /* its attempts do not get longer */
 

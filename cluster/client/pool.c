@@ -258,11 +258,11 @@ void pool_check_silence(struct client *c, const struct client_call *call)
 {
     struct conn *x = call->conn;
 
-    if (call->once) /* it can neither take a detour, nor go to another node */
-        return;
+    /* A node's kernel sends no reset when it gives up on a connection. Only a probe finds that out. */
     if (!__atomic_exchange_n(&x->watched, true, __ATOMIC_RELAXED))
         tcp_watch(x->fd, true);
-    if (tcp_is_stalled(x->fd))
+    /* A call that is sent once can neither take a detour, nor go to another node. */
+    if (!call->once && tcp_is_stalled(x->fd))
         reroute_suspect(c, &c->nodes[call->node], true);
 }
 

@@ -164,6 +164,7 @@ int relay_say(struct relay_nodes *n, uint32_t node, struct relay_own *q, struct 
                             .body = enc_view(&body),
                             .waits = q->waits,
                             .small = !q->large,
+                            .queues = q->queues,
                             .timeout_ms = q->ms,
                             .cancel = q->cancel};
     int r = exchange(n, &o, body.p, &status, &reply, &answer, msg);
@@ -205,13 +206,17 @@ bool relay_nodes_interrupt(struct relay_nodes *n, uint32_t node, uint64_t unique
     return relay_nodes_tell(n, node, FUSE_INTERRUPT, bytes_of(&in, sizeof(in)));
 }
 
-/* Does it answer what needs the cluster? One that only lives may be cut off from the others. */
+/* Does it answer what needs the cluster? One that only lives may be cut off from the others.
+ * One whose reads or writes fill the link is not silent, and no other would be quicker. */
 static int check(struct relay_nodes *n, uint32_t node, unsigned ms, struct client_cancel *cancel,
                  int *ret_error, struct errmsg *msg)
 {
     const struct fuse_getattr_in in = {.getattr_flags = GUEST_WANTS_STATES};
-    struct relay_own q = {
-        .opcode = FUSE_GETATTR, .in = bytes_of(&in, sizeof(in)), .ms = ms, .cancel = cancel};
+    struct relay_own q = {.opcode = FUSE_GETATTR,
+                          .in = bytes_of(&in, sizeof(in)),
+                          .ms = ms,
+                          .queues = true,
+                          .cancel = cancel};
     int r = say_briefly(n, node, &q, msg);
 
     if (r == -ERR_TIMEOUT) /* else it would go on, and so would those to come */
@@ -509,6 +514,7 @@ int relay_ask_node(struct relay_nodes *n, struct relay_ask *a, uint32_t node, st
                             .tail = a->caller,
                             .waits = a->waits,
                             .small = a->small,
+                            .queues = true,
                             .cancel = a->cancel};
     struct buf *reply = NULL;
     struct bytes answer = BYTES_NONE;

@@ -61,7 +61,7 @@ struct relay_own {
     unsigned opcode;
     struct bytes in;
     unsigned ms;
-    bool waits, large; /* see client_once */
+    bool waits, large, queues; /* see client_once */
     struct client_cancel *cancel;
 
     uint64_t unique;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What counts as the progress of a large write. The test stands in for a slow link, on which bytes always move. */
+/* What counts as the progress of a large call. The test stands in for a slow link, on which bytes always move. */
 #include "cluster/base/progress.h"
 
 #include "tests/unit/client/fixture.h"
@@ -77,7 +77,30 @@ TEST(a_write_advances_after_its_connections_have_broken)
     assert_true(advances_on_its_way_to(1, 4));
 }
 
+static int ask_held_node(void)
+{
+    struct buf *reply CLEANUP(buf_unref) = NULL;
+    unsigned type;
+
+    fake_script(x.fake, 1, HOLD, 0);
+    return client_ask_node(x.client, 1, MSG_node_status, bytes_of("", 1), 50, &type, &reply);
+}
+
+TEST(a_question_outlasts_its_time_out_while_its_bytes_move)
+{
+    arrivals = 0;
+    T_OK(ask_held_node());
+}
+
+TEST(a_question_times_out_if_no_bytes_move)
+{
+    arrivals = UINT_MAX;
+    T_ERR(ERR_TIMEOUT, ask_held_node());
+}
+
 #define S(fn) cmocka_unit_test_setup_teardown(fn, set_up, tear_down)
 T_MAIN(S(a_write_advances_while_its_bytes_move), S(a_write_advances_on_its_way_to_a_new_leader),
        S(a_write_advances_after_its_connections_have_broken),
-       S(a_write_that_a_node_has_refused_does_not_advance_on_its_way_there_again))
+       S(a_write_that_a_node_has_refused_does_not_advance_on_its_way_there_again),
+       S(a_question_outlasts_its_time_out_while_its_bytes_move),
+       S(a_question_times_out_if_no_bytes_move))
