@@ -52,6 +52,7 @@ struct node_counters {
     uint64_t rounds, log_syncs, entries_applied, reads, proposals, refused;
     uint64_t log_sync_us; /* that a write of the log takes, on average of the last ones */
     uint64_t log_sync_bytes; /* that such a write has */
+    uint64_t asks_resent; /* to a node that had them already (link/ask.h) */
     uint64_t writes_queued, control_frames_sent, relayed_bytes, chains_aborted; /* flow/README.md */
     uint64_t lease_reads, follower_reads; /* answered so */
     uint64_t apply_backlogs;              /* cold_apply.h: began */

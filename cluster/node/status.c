@@ -295,6 +295,7 @@ static uint32_t fill_counters(struct node *n, struct counter *ret, uint32_t max)
         {"link_busy_percent", load.link_percent},
         {"write_wait_ms", load.write_ms},
         {"write_queue_bytes", n->queued_write_bytes},
+        {"asks_resent", c->asks_resent},
         {"writes_queued", c->writes_queued},
         {"control_frames_sent", c->control_frames_sent},
         {"relayed_bytes", c->relayed_bytes},

@@ -12,6 +12,8 @@
 /* The pause between two members that are asked while the leader is not known: an election is under
  * way. */
 #define SEEK_MS 60
+/* So many periods of RESEND_MS may a pull wait for a busy link. Its answer may be lost all the same. */
+#define POSTPONED_MAX 12u
 
 struct ask {
     uint64_t name;    /* for ask_drop */
@@ -24,6 +26,10 @@ struct ask {
     unsigned silences; /* periods of RESEND_MS since `node` first got sent_id */
     bool once; /* ask_self */
     bool bypassed; /* it was last sent on a control connection (congestion.h) */
+    bool is_pull;  /* ask_pull */
+    uint64_t link_end;  /* conn.sent behind its last copy on the link; 0: that went another way */
+    uint64_t received;  /* by the link, at the last look; only of a pull */
+    unsigned postponed; /* periods */
     ask_done *done;
     void *ctx;
 };
@@ -86,6 +92,7 @@ static uint32_t choose(struct node *n, const struct ask *a)
 
 static bool put_on_wire(struct node *n, struct ask *a, struct bytes frame)
 {
+    a->link_end = 0;
     if (a->node == n->config.id) {
         asks_to_self(n, frame);
         return true;
@@ -96,7 +103,30 @@ static bool put_on_wire(struct node *n, struct ask *a, struct bytes frame)
     bool may_bypass = a->type == MSG_group_command && frame.n < CONGESTION_BYTES && !a->sent_id;
     struct conn *control = may_bypass ? congestion_bypass(n, p) : NULL;
     a->bypassed = control != NULL;
-    return conn_send(control ? control : p->link, frame) == 0;
+    if (conn_send(control ? control : p->link, frame) < 0)
+        return false;
+    a->link_end = control ? 0 : p->link->sent;
+    if (a->is_pull)
+        a->received = conn_backlog(p->link).received;
+    return true;
+}
+
+/* Is the request still queued on its link, or may the answer to a pull be? A copy would wait behind it. The
+ * time-out of a pull does not run meanwhile. */
+static bool waits_for_link(struct node *n, struct ask *a)
+{
+    const struct peer *p = a->sent_id && a->link_end ? peer_find(n, a->node) : NULL;
+    if (!p || !p->link)
+        return false;
+    const struct net_backlog backlog = conn_backlog(p->link);
+    const bool is_busy = backlog.received >= a->received + CONGESTION_BYTES;
+    a->received = backlog.received;
+    if (a->is_pull && is_busy && a->postponed < POSTPONED_MAX) {
+        a->postponed++;
+        a->deadline += TICKS(RESEND_MS);
+        return true;
+    }
+    return backlog.unacked > p->link->sent - a->link_end;
 }
 
 static void send_ask(struct node *n, struct ask *a)
@@ -108,6 +138,10 @@ static void send_ask(struct node *n, struct ask *a)
         unsend(s, a);
     a->node = node;
     a->tries++;
+    if (waits_for_link(n, a)) {
+        a->send_at = n->now + TICKS(RESEND_MS);
+        return;
+    }
     a->silences = a->sent_id ? a->silences + 1 : 0;
     if (a->silences > 2 && a->silences % RESEND_PERIODS_MAX != 0) {
         a->send_at = n->now + TICKS(RESEND_MS);
@@ -125,6 +159,7 @@ static void send_ask(struct node *n, struct ask *a)
         a->send_at = n->now + TICKS(SEEK_MS);
         return;
     }
+    n->counters.asks_resent += a->sent_id != 0;
     if (a->sent_id == 0) {
         a->sent_id = id;
         g_hash_table_insert(s->sent, &a->sent_id, a);
@@ -132,8 +167,8 @@ static void send_ask(struct node *n, struct ask *a)
     a->send_at = n->now + TICKS(RESEND_MS);
 }
 
-uint64_t ask_group(struct node *n, uint32_t gid, unsigned type, struct bytes body,
-                   unsigned timeout_ms, ask_done *done, void *ctx)
+static struct ask *ask_create(struct node *n, uint32_t gid, unsigned type, struct bytes body,
+                              unsigned timeout_ms, ask_done *done, void *ctx)
 {
     struct asks *s = n->asks;
     struct ask *a = g_new0(struct ask, 1);
@@ -148,11 +183,30 @@ uint64_t ask_group(struct node *n, uint32_t gid, unsigned type, struct bytes bod
         .ctx = ctx,
     };
     g_hash_table_insert(s->all, &a->name, a);
-    if (g_hash_table_size(s->all) > ASKS_MAX)
+    return a;
+}
+
+static uint64_t ask_start(struct node *n, struct ask *a)
+{
+    if (g_hash_table_size(n->asks->all) > ASKS_MAX)
         a->deadline = 0; /* the next tick answers BUSY */
     else
         send_ask(n, a);
     return a->name;
+}
+
+uint64_t ask_group(struct node *n, uint32_t gid, unsigned type, struct bytes body,
+                   unsigned timeout_ms, ask_done *done, void *ctx)
+{
+    return ask_start(n, ask_create(n, gid, type, body, timeout_ms, done, ctx));
+}
+
+uint64_t ask_pull(struct node *n, uint32_t gid, unsigned type, struct bytes body,
+                  unsigned timeout_ms, ask_done *done, void *ctx)
+{
+    struct ask *a = ask_create(n, gid, type, body, timeout_ms, done, ctx);
+    a->is_pull = true;
+    return ask_start(n, a);
 }
 
 uint64_t ask_command(struct node *n, uint32_t gid, enum kv_command cmd, struct bytes body,

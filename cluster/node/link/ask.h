@@ -3,9 +3,10 @@
  * ask.h - this node asks the leader of a group, here or elsewhere: one request, one answer.
  *
  * The request is sent again until an answer comes or its time is over: after a lost link, and after
- * 1 to 4 s without an answer. It goes to the known leader, or to one member after the other while
- * no leader is known. So a leader may execute a request twice, and only requests that allow this
- * may be sent here. All commands of cluster/kv that members send each other do.
+ * 1 to 4 s without an answer, unless it is still queued on its link. NODE_STATUS counts such copies
+ * in `asks_resent`. It goes to the known leader, or to one member after the other while no leader is
+ * known. So a leader may execute a request twice, and only requests that allow this may be sent
+ * here. All commands of cluster/kv that members send each other do.
  *
  * If this node itself leads the group, the request goes through a connection of the node with
  * itself, so the code that serves it sees no difference. Neither that request nor its answer is
@@ -32,7 +33,11 @@ void asks_finish(struct node *n); /* calls no ask_done */
 /* Asks the group's leader. Returns a name for ask_drop. The body is copied. */
 uint64_t ask_group(struct node *n, uint32_t gid, unsigned type, struct bytes body,
                    unsigned timeout_ms, ask_done *done, void *ctx);
-/* The same for a command of cluster/kv, which the leader logs. */
+/* The same for a large answer. While the link brings bulk data, the answer may be among it: for up to
+ * 12 s the request is not repeated, and its time does not run. */
+uint64_t ask_pull(struct node *n, uint32_t gid, unsigned type, struct bytes body,
+                  unsigned timeout_ms, ask_done *done, void *ctx);
+/* As ask_group, for a command of cluster/kv, which the leader logs. */
 uint64_t ask_command(struct node *n, uint32_t gid, enum kv_command cmd, struct bytes body,
                      unsigned timeout_ms, ask_done *done, void *ctx);
 /* For a PREPARE; wait and age: see GROUP_COMMAND. */

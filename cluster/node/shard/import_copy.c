@@ -234,8 +234,8 @@ static void pull(struct import_copy *c, uint64_t bytes)
         enc_shard_pull(&e, &(const struct msg_shard_pull){m.gid, m.shard, m.num, m.cursor});
     struct piece *p = g_new(struct piece, 1);
     *p = (struct piece){.copy = c, .step = pace_step_begin(n, &c->window, bytes)};
-    p->ask = ask_group(n, m.gid, can_stream(c) ? MSG_shard_stream : MSG_shard_pull, enc_view(&e),
-                       PULL_MS, on_pulled, p);
+    p->ask = ask_pull(n, m.gid, can_stream(c) ? MSG_shard_stream : MSG_shard_pull, enc_view(&e),
+                      PULL_MS, on_pulled, p);
     g_queue_push_tail(&c->pulls, p);
     c->in_flight += bytes;
 }

@@ -119,8 +119,17 @@ static void test_close(struct net_conn *nc)
     close_both(container_of(nc, struct test_conn, conn), -ERR_CANCELED);
 }
 
-static const struct net_ops net_ops = {
-    .dial = test_dial, .send = test_send, .queued = test_queued, .close = test_close};
+static struct net_backlog test_backlog(const struct net_conn *nc)
+{
+    const struct cluster *c = ((const struct test_conn *)nc)->cluster;
+    return (struct net_backlog){.received = c->now * c->received_per_tick};
+}
+
+static const struct net_ops net_ops = {.dial = test_dial,
+                                       .send = test_send,
+                                       .queued = test_queued,
+                                       .backlog = test_backlog,
+                                       .close = test_close};
 
 static void to_client(struct test_client *k, const struct event *e)
 {

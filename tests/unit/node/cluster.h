@@ -77,6 +77,7 @@ struct cluster {
     bool has_damage; /* the test damages stores; else no node may end with a bad or repaired page */
     frame_watch *watch; /* NULL: all arrive */
     void *watch_ctx;
+    uint64_t received_per_tick; /* bytes, as each connection's backlog tells */
     uint64_t now, last_nonce;
     struct arena arena; /* answers live as long as the cluster */
 };

@@ -190,6 +190,42 @@ TEST(a_lost_piece_leaves_no_gap)
     assert_true(p.streamed > p.lost_one);
 }
 
+static bool lose_pieces(void *pulls, unsigned from, unsigned to, const struct frame *f)
+{
+    *(unsigned *)pulls += f->type == MSG_shard_stream;
+    return f->type != MSG_shard_stream_reply;
+}
+
+/* How often a piece that does not arrive is asked for in eight seconds. The move must end afterwards. */
+static unsigned pulls_of_one_piece(uint64_t received_per_tick)
+{
+    struct cluster *c = cluster_create(&(struct cluster_options){.n = 3});
+    unsigned pulls = 0;
+    multi_make(c, 1, "1");
+    multi_make(c, 2, "2");
+    multi_change(c, CONFIG_JOIN, 0, "12");
+    EVENTUALLY(c, multi_settled(c));
+    c->watch = lose_pieces;
+    c->watch_ctx = &pulls;
+    c->received_per_tick = received_per_tick;
+    multi_change(c, CONFIG_MOVE, multi_shard_of(c, 1), "2");
+    cluster_run(c, TICKS(8000));
+    c->watch = NULL;
+    EVENTUALLY(c, multi_settled(c));
+    cluster_destroy(c);
+    return pulls;
+}
+
+TEST(a_pull_is_not_repeated_while_its_piece_may_be_queued)
+{
+    assert_int_equal(pulls_of_one_piece(KIB(1)), 1);
+}
+
+TEST(a_pull_is_repeated_on_a_quiet_link)
+{
+    assert_true(pulls_of_one_piece(0) > 2);
+}
+
 TEST(no_piece_is_streamed_while_a_node_may_be_too_old)
 {
     struct pieces p = {0};
@@ -424,6 +460,8 @@ T_MAIN(T(the_first_group_that_joins_takes_every_shard_from_group_0),
        T(groups_that_join_and_leave_share_the_shards_evenly),
        T(while_a_shard_comes_it_turns_out_how_large_it_is), T(a_shard_goes_there_and_back_again),
        T(a_move_takes_few_pieces_and_syncs), T(a_lost_piece_leaves_no_gap),
+       T(a_pull_is_not_repeated_while_its_piece_may_be_queued),
+       T(a_pull_is_repeated_on_a_quiet_link),
        T(no_piece_is_streamed_while_a_node_may_be_too_old),
        T(other_nodes_know_for_how_long_a_node_has_readers),
        T(large_shards_come_one_after_another),
