@@ -274,7 +274,9 @@ uint64_t affinity_place(struct volume *v, fs_ino content_id);
 NODISCARD int inode_get(struct volume *v, fs_ino ino, struct txn *t, struct inode *ret);
 /* The same, bypassing the cache: for a change that relies on the inode and cannot compare it. */
 NODISCARD int inode_read(struct volume *v, fs_ino ino, struct txn *t, struct inode *ret);
-/* The same where a directory is needed. With `hinted` a hint will do. -ENOENT: it was removed. */
+/* The same for a regular file that the next request is to write. On success the thread may have its turn (turn.h). */
+NODISCARD int inode_read_in_turn(struct volume *v, fs_ino ino, struct inode *ret);
+/* inode_read where a directory is needed. With `hinted` a hint will do. -ENOENT: it was removed. */
 NODISCARD int inode_get_dir(struct volume *v, fs_ino ino, bool hinted, struct inode *ret);
 
 /* These append to a transaction. */

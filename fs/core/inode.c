@@ -10,7 +10,10 @@ static bool ino_possible(struct volume *v, fs_ino ino)
     return ino != 0 && ino >> 63 == 0 && ino_shard(ino) < v->shards;
 }
 
-static int fetch(struct volume *v, fs_ino ino, bool leased, struct txn *t, struct inode *ret)
+enum fetch_mode { FETCH_PLAIN, FETCH_LEASED, FETCH_IN_TURN };
+
+static int fetch(struct volume *v, fs_ino ino, enum fetch_mode mode, struct txn *t,
+                 struct inode *ret)
 {
     if (!ino_possible(v, ino))
         return -ESTALE;
@@ -20,7 +23,9 @@ static int fetch(struct volume *v, fs_ino ino, bool leased, struct txn *t, struc
     txn_reset(use);
     txn_get(use, KEY(key_inode(ino)));
     use->keep = true;
-    use->leased = leased;
+    use->leased = mode == FETCH_LEASED;
+    if (mode == FETCH_IN_TURN)
+        turn_ask(v, use, TURN_OF_INODE);
     int rc = volume_run_reads(v, use);
     if (rc)
         return rc;
@@ -42,7 +47,15 @@ static int fetch(struct volume *v, fs_ino ino, bool leased, struct txn *t, struc
 
 int inode_read(struct volume *v, fs_ino ino, struct txn *t, struct inode *ret)
 {
-    return fetch(v, ino, false, t, ret);
+    return fetch(v, ino, FETCH_PLAIN, t, ret);
+}
+
+int inode_read_in_turn(struct volume *v, fs_ino ino, struct inode *ret)
+{
+    const int rc = fetch(v, ino, FETCH_IN_TURN, NULL, ret);
+    if (rc)
+        turn_give_up();
+    return rc;
 }
 
 int inode_get(struct volume *v, fs_ino ino, struct txn *t, struct inode *ret)
@@ -51,7 +64,7 @@ int inode_get(struct volume *v, fs_ino ino, struct txn *t, struct inode *ret)
     if (t)
         txn_reset(t);
     if (cache_inode(v->cache, clock_boot_ns(), ino, t ? &t->arena : NULL, &n) != CACHED_VALID)
-        return fetch(v, ino, true, t, ret);
+        return fetch(v, ino, FETCH_LEASED, t, ret);
     *ret = n;
     return 0;
 }

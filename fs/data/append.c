@@ -14,6 +14,8 @@
 
 /* After another mount has changed the file, appends are not buffered for this long. */
 #define SHARED_NS UINT64_C(10000000000)
+/* And for this long they would probably lose their compare, so they begin by asking for a turn. */
+#define CONTENDED_NS UINT64_C(50000000)
 
 static int append_once(struct vnode *vn, struct inode *n, const struct buffer *b)
 {
@@ -66,13 +68,27 @@ static void note_appended(struct vnode *vn, const struct inode *after)
     pthread_mutex_unlock(&vn->lock);
 }
 
+/* With vnode.lock held. */
+static bool was_shared_within(const struct vnode *vn, uint64_t ns)
+{
+    return vn->shared_ns && clock_mono_ns() - vn->shared_ns <= ns;
+}
+
+static bool is_contended(struct vnode *vn)
+{
+    pthread_mutex_lock(&vn->lock);
+    const bool contended = was_shared_within(vn, CONTENDED_NS);
+    pthread_mutex_unlock(&vn->lock);
+    return contended && client_level(vn->v->client) >= LEVEL_9;
+}
+
 int append_claimed(struct vnode *vn, const struct buffer *b)
 {
     int rc = 0;
     for (unsigned tries = 0; rc == 0; tries++) {
         struct buffer placed CLEANUP(buffer_finish) = {0};
         struct inode at;
-        rc = tries == 0 ? vnode_known(vn, &at) : vnode_refresh(vn, &at);
+        rc = tries > 0 || is_contended(vn) ? vnode_refresh_in_turn(vn, &at) : vnode_known(vn, &at);
         if (rc == 0 && (at.flags & INODE_CAPABILITY)) { /* set by another mount meanwhile */
             rc = inode_drop_privilege(vn, false);
             at.flags = 0;
@@ -92,6 +108,7 @@ int append_claimed(struct vnode *vn, const struct buffer *b)
             break;
         rc = volume_backoff(tries);
     }
+    turn_give_up();
     if (rc == 0 && b->plain) /* the append has succeeded even if this fails */
         (void)!inode_drop_privilege(vn, true);
     return rc;
@@ -118,7 +135,7 @@ static bool may_buffer(const struct volume_file *f, size_t n)
 {
     const struct vnode *vn = f->vn;
     bool alone = vn->appended && vn->known && vn->last.data_version == vn->appended &&
-                 (!vn->shared_ns || clock_mono_ns() - vn->shared_ns > SHARED_NS);
+                 !was_shared_within(vn, SHARED_NS);
     return alone && !file_bypasses(f->flags) && !vn->lost && f->errors_seen == vn->errors &&
            (buffer_empty(&vn->dirty) || vn->dirty.tail) &&
            buffer_end(&vn->dirty) + n <= FS_APPEND_MAX &&

@@ -76,6 +76,9 @@ NODISCARD int vnode_claim_for_stat(struct vnode *vn, uint64_t until_ns);
 /* 1: w has its result, so the slot was not taken. */
 NODISCARD int vnode_claim_for(struct vnode *vn, const struct write_waiter *w);
 void vnode_release(struct vnode *vn);
+/* vnode_refresh for the holder of the flush slot, whose next request is to write the inode. After a success the
+ * thread may have its turn, and must end that (fs/core/turn.h). */
+NODISCARD int vnode_refresh_in_turn(struct vnode *vn, struct inode *ret);
 /* With vnode.lock held, before data is buffered or the flush slot is taken: sets base_version. */
 void vnode_begin_change(struct vnode *vn);
 /* With vnode.lock held: empties one of its buffers. error: for the waiting writes; 0: it is stored. */
@@ -226,6 +229,15 @@ bool flushers_crowded(const struct volume *v); /* memory is short: all dirty fil
  * file has changed, read it again; or an errno. */
 NODISCARD int clean_tail(struct volume *v, struct inode *n, uint64_t end,
                          const struct buffer *except);
+/* Whether what this mount did to the blocks below `end` while the file was `then` still stands, so that only the
+ * transaction that shows it need be repeated. all_mounts_stamp must have held before the work began. False if
+ * *then is zeroed. */
+bool is_undisturbed(const struct inode *then, const struct inode *now, uint64_t end);
+bool all_mounts_stamp(struct volume *v);
+/* clean_tail for each try of one change, unless that of an earlier try still stands. Otherwise its scans would end
+ * every turn. *cleaned is its memory, zeroed at first. */
+NODISCARD int clean_tail_once(struct volume *v, struct inode *n, uint64_t end,
+                              const struct buffer *except, struct inode *cleaned);
 /* Frees the blocks beyond the end of a truncated file, as far as their groups answer soon. *n is its
  * state, before and after. The result is that of clean_tail; a failure costs only space. */
 int free_tail(struct vnode *vn, struct inode *n);

@@ -6,8 +6,9 @@
  * is raised before them.
  *
  * The transaction compares the size, so that it is known which bytes it makes visible, and when it
- * raises the size the data version, too (truncate.c says why). When it loses a race, all is done
- * again with what is then known: blocks are written by extents and hold the same bytes again.
+ * raises the size the data version, too (truncate.c says why). When it loses a race, the inode is
+ * read in its turn. If the other mount has left this flush's blocks alone, only that transaction is
+ * repeated. Otherwise all is done again: blocks are written by extents and hold the same bytes again.
  *
  * A file that grows without a pause has the blocks of its next buffer sent while those of the last
  * are still under way, or network and disks would idle between the two. Each buffer keeps its own
@@ -243,34 +244,52 @@ static int overlap(struct vnode *vn, struct inode *n, struct block_writer *w, un
     return rc;
 }
 
+/* A flush of `flushing`, up to its last transaction. */
+struct attempt {
+    bool one;      /* that transaction takes all blocks along */
+    bool overlaps; /* the next buffer may be taken meanwhile */
+    struct inode cleaned;     /* for clean_tail_once */
+    struct inode basis;       /* under which all before that transaction was done; or zeroed */
+    struct block_count count; /* of the blocks that were sent */
+};
+
 /* Stores the blocks of `flushing` outside the inode's shard. It may hold a later buffer by then. */
-static int write_blocks(struct vnode *vn, struct inode *n, struct block_count *y)
+static int write_blocks(struct vnode *vn, struct inode *n, struct attempt *a)
 {
+    struct block_count *y = &a->count;
     struct block_writer *w = block_writer_create(vn->v, inode_content(n), y);
     int rc = block_writer_send(w, &vn->flushing, 0, y);
     while (rc == 0 && block_writer_is_busy(w)) {
         const unsigned sent = buffer_count(&vn->flushing);
-        rc = take_next(vn, n) ? overlap(vn, n, w, sent, y) : block_writer_wait(w);
+        rc = a->overlaps && take_next(vn, n) ? overlap(vn, n, w, sent, y) : block_writer_wait(w);
     }
     block_writer_destroy(w);
     return rc;
 }
 
-/* b is vn->flushing. one: in one transaction. */
-static int flush_once(struct vnode *vn, struct inode *n, const struct buffer *b, bool one)
+/* All that comes before the last transaction. Each step that changes the inode compares its data version, so no other
+ * mount's change lies between the first block and the state that is left in *n. */
+static int prepare(struct vnode *vn, struct inode *n, struct attempt *a)
 {
-    struct block_count y;
-    uint64_t end = buffer_end(b);
-    int rc = clean_tail(vn->v, n, end, b);
-    block_count_begin(&y, vn->v, n);
-    if (rc == 0 && one)
-        return finish_flush(vn, n, b, UINT64_MAX, &y);
-    if (rc == 0 && end > FS_INODE_STRIPE) {
+    const bool stamped = all_mounts_stamp(vn->v);
+    const uint64_t end = buffer_end(&vn->flushing);
+    int rc = clean_tail_once(vn->v, n, end, &vn->flushing, &a->cleaned);
+    block_count_begin(&a->count, vn->v, n);
+    if (rc == 0 && !a->one && end > FS_INODE_STRIPE) {
         rc = raise_hi(vn, n, end);
         if (rc == 0)
-            rc = write_blocks(vn, n, &y);
+            rc = write_blocks(vn, n, a);
     }
-    return rc ? rc : finish_flush(vn, n, b, FS_INODE_STRIPE, &y);
+    a->basis = rc == 0 && stamped ? *n : (struct inode){0};
+    return rc;
+}
+
+static int commit(struct vnode *vn, struct inode *n, const struct attempt *a)
+{
+    struct block_count y = a->count; /* a copy, or a repetition would count its own blocks twice */
+    if (a->one)
+        block_count_begin(&y, vn->v, n);
+    return finish_flush(vn, n, &vn->flushing, a->one ? UINT64_MAX : FS_INODE_STRIPE, &y);
 }
 
 /* --- a buffer --------------------------------------------------------------------------------- */
@@ -289,13 +308,13 @@ static int first_state(struct vnode *vn, const struct buffer *b, struct inode *r
     return vnode_refresh(vn, ret);
 }
 
-/* After a lost race: *n becomes the file as it is now. */
+/* After a lost race: *n becomes the file as it is now. Unless the next request writes it, that ends the turn. */
 static int look_again(struct vnode *vn, const struct buffer *b, unsigned tries, struct inode *n)
 {
     struct content before = inode_content(n);
     int rc = volume_backoff(tries);
     if (rc == 0)
-        rc = vnode_refresh(vn, n);
+        rc = vnode_refresh_in_turn(vn, n);
     if (rc == 0 && inode_content_id(n) != before.id)
         rollback_delete_strays(vn->v, before, n, buffer_at(b, 0)->off, buffer_end(b));
     return rc;
@@ -307,16 +326,24 @@ static int store_buffer(struct vnode *vn, const struct buffer *b, bool complete)
     bool one;
     int rc = first_state(vn, b, &n, &one);
     uint64_t version_before = rc ? 0 : n.data_version, began_ns = clock_mono_ns();
+    struct attempt a = {0};
     for (unsigned tries = 0; rc == 0; tries++) {
-        if (complete)
-            choose_place(vn->v, &n, b);
-        rc = flush_once(vn, &n, b, (tries == 0 && one) || fits_one(vn->v, &n, b));
+        if (!is_undisturbed(&a.basis, &n, buffer_end(b))) {
+            if (complete)
+                choose_place(vn->v, &n, b);
+            a.one = (tries == 0 && one) || fits_one(vn->v, &n, b);
+            a.overlaps = tries == 0; /* a loss in `overlap` costs all blocks, so it must not recur */
+            rc = prepare(vn, &n, &a);
+        }
+        if (rc == 0)
+            rc = commit(vn, &n, &a);
         if (rc == -ENOSPC && volume_space_expected(vn->v, began_ns))
             rc = 1;
         if (rc <= 0)
             break;
         rc = look_again(vn, b, tries, &n);
     }
+    turn_give_up();
     if (rc)
         return rc;
     block_recount(vn, &n, version_before);

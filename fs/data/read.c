@@ -46,7 +46,8 @@ static bool shows_truncation(const struct inode *before, const struct inode *aft
 {
     return after->data_version > before->data_version &&
            (after->size < before->size || after->emptied != before->emptied ||
-            after->shrunk != before->shrunk || inode_content_id(after) != inode_content_id(before));
+            inode_may_have_shrunk(after, before->data_version) ||
+            inode_content_id(after) != inode_content_id(before));
 }
 
 /* Some of the data was not there: a hole, or the file was cut after `before` was read. -EAGAIN: it has

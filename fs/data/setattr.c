@@ -197,11 +197,9 @@ static int setattr_once(struct vnode *vn, struct inode *n, const struct setattr 
     uint64_t size = s->a->size, counted = resize ? block_count_after_truncate(v, n, size) : 0;
     struct saved_contents saved = {0};
     struct txn t CLEANUP(txn_finish) = {0};
-    int rc = resize && size > n->size ? clean_tail(v, n, size, NULL) : 0;
-    if (rc == 0 && resize)
+    if (resize)
         write_size(v, &t, n, size);
-    if (rc == 0 && s->rewriter)
-        rc = rollback_prepare(vn, n, &t, &saved);
+    int rc = s->rewriter ? rollback_prepare(vn, n, &t, &saved) : 0;
     if (rc)
         return rc;
     if (resize && !saved.holder)
@@ -237,11 +235,14 @@ static void truncate_mark(struct vnode *vn, uint64_t size)
 static int setattr_claimed(struct vnode *vn, const struct setattr *s, struct inode *ret)
 {
     unsigned which = s->which;
-    struct inode n, old;
+    struct inode n, old, cleaned = {0};
     int rc;
     for (unsigned tries = 0;; tries++) {
         /* Open here, its state is known: the transaction compares what it takes from that. */
-        rc = tries == 0 ? vnode_known(vn, &n) : vnode_refresh(vn, &n);
+        if (tries == 0)
+            rc = vnode_known(vn, &n);
+        else
+            rc = S_ISREG(n.mode) ? vnode_refresh_in_turn(vn, &n) : vnode_refresh(vn, &n);
         if (rc)
             return rc;
         if ((which & VOLUME_SIZE) && !S_ISREG(n.mode))
@@ -253,7 +254,9 @@ static int setattr_claimed(struct vnode *vn, const struct setattr *s, struct ino
             return 0;
         }
         old = n;
-        rc = setattr_once(vn, &n, s);
+        rc = which & VOLUME_SIZE ? clean_tail_once(vn->v, &n, s->a->size, NULL, &cleaned) : 0;
+        if (rc == 0)
+            rc = setattr_once(vn, &n, s);
         if (rc <= 0)
             break;
         rc = volume_backoff(tries);
@@ -345,6 +348,7 @@ static int vnode_setattr(struct vnode *vn, struct setattr s, struct volume_attr 
         do /* only a change of the size shows in the data version, if it has landed */
             rc = setattr_claimed(vn, &s, &n);
         while ((s.which & VOLUME_SIZE) && vnode_may_repeat(vn, rc, &s.session));
+        turn_give_up();
         volume_thread_session(0);
     }
     if (rc == 0) {

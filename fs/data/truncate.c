@@ -18,6 +18,9 @@
  * again comes later. That costs by the number of blocks; their versions cost as much as reading
  * them.
  *
+ * Both kinds of step stamp the inode (inode_may_be_cleaned). So a flush that has lost its compare can
+ * tell them from writes to other bytes, after which its blocks are still there.
+ *
  * A sequential writer covers all bytes from the old size to the new one and never comes here.
  */
 #include "fs/data/data_impl.h"
@@ -57,18 +60,34 @@ static int keep_garbage(struct volume *v, const struct inode *n, uint64_t end, u
     return 0;
 }
 
+/* Mounts rely on the stamp from LEVEL_9 on. It is written a level earlier, because they learn of a new one at
+ * different times. Returns inode.shrunk after t. */
+static uint32_t txn_stamp(struct volume *v, struct txn *t, const struct inode *n)
+{
+    if (client_level(v->client) < LEVEL_8)
+        return n->shrunk;
+    const uint32_t stamps = (uint32_t)(n->data_version + 1) << 16 | (uint16_t)n->shrunk;
+    uint8_t *p = arena_alloc(&t->arena, 4);
+    put_le32(p, stamps);
+    txn_write(t, KEY(key_inode(n->ino)), INODE_CLEANED, bytes_of(p + 2, 2));
+    return stamps;
+}
+
 /* Runs t, and increments the data version with it. A volume that recovers sessions waits for the answer whatever the
  * thread's timeout, or it could later take this step for another mount's change. */
 static int run_step(struct volume *v, struct txn *t, struct inode *n)
 {
     const bool waits = v->recovers && client_level(v->client) >= LEVEL_9;
     const unsigned patience = volume_thread_patience(waits ? 0 : volume_timeout_ms());
+    const uint32_t stamps = txn_stamp(v, t, n);
     txn_add64(t, KEY(key_inode(n->ino)), INODE_DATA_VERSION, 1);
     int rc = volume_run(v, t);
     (void)volume_thread_patience(patience);
-    if (rc == 0)
-        n->data_version++;
-    return rc;
+    if (rc)
+        return rc;
+    n->data_version++;
+    n->shrunk = stamps;
+    return 0;
 }
 
 static int claim_tail(struct volume *v, struct inode *n)
@@ -204,6 +223,35 @@ int clean_tail(struct volume *v, struct inode *n, uint64_t end, const struct buf
         rc = clean_range(v, n, end, except, &g_array_index(ranges, struct block_range, i));
     g_array_free(ranges, TRUE);
     return rc ? rc : unseen;
+}
+
+bool all_mounts_stamp(struct volume *v)
+{
+    return client_level(v->client) >= LEVEL_9;
+}
+
+/* Blocks below the size go only if the file shrinks. Beyond it they go by a cleaning, or an append or clone lands on
+ * them, which changes the size. And a mount that has raised `hi` may have left garbage in a gap. */
+bool is_undisturbed(const struct inode *then, const struct inode *now, uint64_t end)
+{
+    const struct content a = inode_content(then), b = inode_content(now);
+    if (!then->ino || a.id != b.id || a.place != b.place || inode_may_have_shrunk(now, then->data_version))
+        return false;
+    if (end <= MIN(then->size, now->size))
+        return true;
+    return now->size == then->size && now->hi == then->hi &&
+           !inode_may_be_cleaned(now, then->data_version);
+}
+
+int clean_tail_once(struct volume *v, struct inode *n, uint64_t end, const struct buffer *except,
+                    struct inode *cleaned)
+{
+    if (is_undisturbed(cleaned, n, end))
+        return 0;
+    const bool stamped = all_mounts_stamp(v);
+    const int rc = clean_tail(v, n, end, except);
+    *cleaned = rc == 0 && stamped ? *n : (struct inode){0};
+    return rc;
 }
 
 /* A mount that grows the file before that (or after a crash here) cleans it first, so a failure is

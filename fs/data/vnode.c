@@ -351,6 +351,14 @@ int vnode_refresh(struct vnode *vn, struct inode *ret)
     return rc;
 }
 
+int vnode_refresh_in_turn(struct vnode *vn, struct inode *ret)
+{
+    int rc = inode_read_in_turn(vn->v, vn->ino, ret);
+    if (rc == 0)
+        vnode_learn(vn, ret);
+    return rc;
+}
+
 int vnode_newest(struct vnode *vn, struct inode *ret)
 {
     int rc = inode_get(vn->v, vn->ino, NULL, ret);

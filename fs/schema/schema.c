@@ -106,6 +106,21 @@ uint64_t inode_next_append(const struct inode *n)
     return (n->data_version + 1) << APPENDS_BITS | MIN(inode_appends(n) + 1, APPENDS_MAX);
 }
 
+static bool may_be_after(const struct inode *n, uint32_t stamp, uint64_t since)
+{
+    return (uint16_t)(n->data_version - stamp) < n->data_version - since;
+}
+
+bool inode_may_have_shrunk(const struct inode *n, uint64_t since)
+{
+    return may_be_after(n, n->shrunk, since);
+}
+
+bool inode_may_be_cleaned(const struct inode *n, uint64_t since)
+{
+    return may_be_after(n, n->shrunk >> 16, since);
+}
+
 /* In units of 512 bytes. A file without holes has no less than its bytes need. */
 static uint64_t blocks_of(const struct inode *n, uint64_t size)
 {

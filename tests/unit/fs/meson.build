@@ -35,7 +35,7 @@ fs_threads = {
 # Groups promise all that client.h says. These also run on nodes that promise only what is read, or nothing.
 fs_promises = {'files': ['none'], 'model': ['none', 'reads'], 'names': ['none'], 'races': ['none']}
 # These also run with write-back, on all of their mounts or on the first.
-fs_writeback = {'clone': ['all'], 'inode_numbers': ['all'], 'names': ['first'], 'quota_limits': ['all'], 'quota_usage': ['all'], 'quota_xattrs': ['all'], 'quota_users': ['all'], 'snapshots': ['all'], 'threads': ['all']}
+fs_writeback = {'clone': ['all'], 'contention': ['all'], 'inode_numbers': ['all'], 'names': ['first'], 'quota_limits': ['all'], 'quota_usage': ['all'], 'quota_xattrs': ['all'], 'quota_users': ['all'], 'snapshots': ['all'], 'threads': ['all']}
 foreach path : [
   'model', 'restored', 'session_recovery', 'snapshot_access', 'snapshot_diff', 'snapshots', 'threads',
   'salvage/damaged_files', 'salvage/salvage',
@@ -44,7 +44,7 @@ foreach path : [
   'prefetch/prefetch', 'prefetch/prefetch_model',
   'lock/lock_delegation', 'lock/locks', 'lock/range', 'lock/waiters',
   'orphan/reclaim', 'orphan/refs', 'orphan/unnamed',
-  'data/append', 'data/block_lease', 'data/buffer', 'data/content_cache', 'data/flush_setattr', 'data/holes',
+  'data/append', 'data/block_lease', 'data/buffer', 'data/content_cache', 'data/contention', 'data/flush_setattr', 'data/holes',
   'data/clone', 'data/outage', 'data/overwrite', 'data/rewrite', 'data/rollback', 'data/rounds',
   'data/lost_writes', 'data/shared_commits', 'data/streaming', 'data/write_errors',
   'quota/quota_limits', 'quota/quota_usage', 'quota/quota_xattrs', 'quota/quota_users',
