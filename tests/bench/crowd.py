@@ -96,6 +96,10 @@ class OneLog(Workload):
         return file.read() == LINE * sum(counts)
 
 
+class SyncedLog(OneLog):
+    flags = OneLog.flags | os.O_DSYNC
+
+
 class OneCounter(Workload):
     def step(self, n):
         fd = os.open(self.shared, os.O_RDWR)

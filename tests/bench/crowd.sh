@@ -17,10 +17,11 @@
 #   one_file        writes 46 KiB to a growing file, in which the records of all processes alternate
 #   sized_file      the same, but the size is set first
 #   one_log         appends 100 bytes
+#   synced_log      the same with O_DSYNC, so that no mount can buffer its lines
 #   one_counter     opens a file, locks it, adds one to its number, and closes it
 #   one_lock        locks and unlocks
 : "${RTT_US:=500}" "${MBIT:=0}" "${SYSTEMS:=raftfs moosefs}"
-: "${WORKLOADS:=own_directory one_directory maildir close_maildir one_log one_counter one_lock one_file sized_file}"
+: "${WORKLOADS:=own_directory one_directory maildir close_maildir one_log synced_log one_counter one_lock one_file sized_file}"
 # shellcheck source=full_links.sh
 . "$(dirname "$0")/full_links.sh"
 small_files=0
