@@ -277,6 +277,32 @@ static void a_crowd_with_one_slow_disk_upsets_nothing(struct sim *s)
     run_crowd(s, 70);
 }
 
+/* --- latency ---------------------------------------------------------------------------------- */
+
+/* No window may take the longer round trip for a queue of its own. */
+static void a_writer_regains_its_rate_after_the_followers_have_moved_away(struct sim *s)
+{
+    one_writes(s, 0);
+    pass(s, SEC(1));
+    for (unsigned id = 1; id <= NODES; id++)
+        sim_node(s, id)->distance = id == host_leader(s) ? 0 : MS(170);
+    pass(s, SEC(24));
+    begin_watch(s);
+    pass(s, SEC(3));
+    expect_percent_of_rate(s, 40);
+}
+
+/* The writer's machine would else come last. */
+static void a_distant_follower_is_never_in_the_middle(struct sim *s)
+{
+    const struct watch *w = s->user;
+    const unsigned near = a_follower(s), far = 1 + 2 + 3 - near - host_leader(s);
+    sim_node(s, far)->distance = MS(20);
+    one_writes(s, near);
+    AWAIT(s, SEC(3), is_chained(s));
+    CHECK(s, w->chain[MIDDLE] == near, "each commit waits for the distant follower");
+}
+
 /* --- connections ------------------------------------------------------------------------------ */
 
 static const struct peer *leaders_peer(struct sim *s, unsigned id)
@@ -517,6 +543,8 @@ static const struct script scripts[] = {
     {PLAY(a_leader_with_the_only_slow_disk_stays), .groups = NODES},
     {PLAY(a_follower_with_the_only_slow_disk_keeps_its_own_groups), .groups = NODES},
     {PLAY(a_crowd_with_one_slow_disk_upsets_nothing), .groups = NODES},
+    {PLAY(a_writer_regains_its_rate_after_the_followers_have_moved_away)},
+    {PLAY(a_distant_follower_is_never_in_the_middle)},
     {PLAY(cut_control_connections_lose_nothing)},
     {PLAY(a_broken_control_connection_is_dialed_again)},
     {PLAY(a_cut_main_connection_holds_no_write)},

@@ -492,13 +492,20 @@ void net_user_hello(struct net_conn *nc, enum hello_purpose purpose)
     enc_finish(&e);
 }
 
+/* The further delay between the two ends of a connection. */
+static uint64_t distance(const struct sim_conn *c)
+{
+    return (c->at ? sim_node(c->sim, c->at)->distance : 0) +
+           (c->far && c->far <= c->sim->n ? sim_node(c->sim, c->far)->distance : 0);
+}
+
 void net_post_frame(struct sim_conn *to, struct bytes frame, bool loose, uint64_t delay)
 {
     struct arrival *a = EVENT_NEW(struct arrival, arrival_run);
     a->kind = ARRIVE_FRAME;
     a->loose = loose;
     a->frame = bytes_of(g_memdup2(frame.p, frame.n), frame.n);
-    transmit(to, a, delay);
+    transmit(to, a, delay + distance(to));
 }
 
 static unsigned frame_type(struct bytes frame)

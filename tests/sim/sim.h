@@ -218,6 +218,7 @@ struct sim_node {
     bool told;         /* that it was removed: it has ended, for good */
     bool leaving;      /* node_leave was called; then it is down for so long */
     uint64_t leave_down;
+    uint64_t distance; /* a script's: further delay of each frame from or to its machine */
     char fatal[300];
 
     /* Its configuration file: the members when it was made. joins: it is not one of the first. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Large writes at a leader whose disk does not keep up (flow/write_queue.h). */
 #include "cluster/node/flow/write_queue.h"
+#include "cluster/node/hold.h"
 #include "tests/unit/node/cluster.h"
 
 #define WRITES 16
@@ -89,6 +90,53 @@ TEST(a_write_that_is_sent_again_replaces_its_waiting_copy)
     cluster_destroy(b.c);
 }
 
+/* The client would take a refusal of the first copy for one of the second. */
+TEST(a_write_that_is_sent_again_under_its_id_gets_one_answer)
+{
+    static const uint8_t value[BYTES];
+    struct busy b = busy_leader();
+    struct kv_write write = {.op = KV_PUT, .key = test_key(b.c, "first"), .value = bytes_of(value, BYTES)};
+    const struct msg_txn t = {
+        .client = b.first.session, .seq = WRITES, .acked_below = 1, .n_writes = 1, .writes = &write};
+    struct enc again = {0};
+    FRAME(&again, txn, b.last_id, &t);
+    client_send(b.first.k, &again);
+    (void)cluster_rounds(b.c, 4);
+    cluster_hold_syncs(b.c, 1, false);
+    assert_int_equal(status_of(&b.first, b.last_id), 0);
+    cluster_destroy(b.c);
+}
+
+/* Write-back batches never wait, and could else keep the window full for ever. */
+TEST(entries_that_have_not_waited_do_not_shut_out_all_others)
+{
+    struct cluster *c = cluster_create(&(struct cluster_options){.n = 1, .segment_bytes = MIB(8)});
+    const struct writer first = writer_at(c), second = writer_at(c);
+    cluster_hold_syncs(c, 1, true);
+    (void)put(&first, 1, "first", BYTES);
+    const raft_index last = cluster_status(c, 1).last;
+    (void)put(&second, 1, "second", BYTES);
+    assert_int_equal(cluster_status(c, 1).last, last + 1);
+    cluster_hold_syncs(c, 1, false);
+    cluster_destroy(c);
+}
+
+TEST(a_hold_leaves_the_writes_in_their_queue)
+{
+    struct busy b = busy_leader();
+    struct group *g = node_group(b.c->nodes[0].node, 0);
+    const struct hold_owner owner = {HOLD_FOR_SNAPSHOT, 1};
+    const size_t before = waiting(&b);
+    assert_int_equal(hold_begin(g, owner), 0);
+    cluster_hold_syncs(b.c, 1, false);
+    EVENTUALLY(b.c, cluster_status(b.c, 1).commit == cluster_status(b.c, 1).last);
+    (void)cluster_rounds(b.c, 4);
+    assert_int_equal(waiting(&b), before);
+    hold_release(g, owner);
+    assert_int_equal(status_of(&b.first, b.last_id), 0);
+    cluster_destroy(b.c);
+}
+
 TEST(the_writes_of_a_closed_connection_are_dropped)
 {
     struct busy b = busy_leader();
@@ -112,4 +160,7 @@ TEST(a_write_beyond_the_budget_is_busy)
 
 T_MAIN(T(a_small_write_passes_the_large_ones), T(a_session_does_not_wait_for_all_writes_of_another),
        T(a_write_that_is_sent_again_replaces_its_waiting_copy),
+       T(a_write_that_is_sent_again_under_its_id_gets_one_answer),
+       T(entries_that_have_not_waited_do_not_shut_out_all_others),
+       T(a_hold_leaves_the_writes_in_their_queue),
        T(the_writes_of_a_closed_connection_are_dropped), T(a_write_beyond_the_budget_is_busy))
