@@ -13,7 +13,7 @@ fuzz_targets = {
   'glob': [['../../mr/glob.c', '../../mr/location.c'], [mr_base_dep]],
   'rows': [['../../fs/acl/acl.c', '../../fs/acl/capability.c', '../../fs/schema/schema.c', '../../fs/schema/siphash.c', '../../mr/schema.c'], [base_dep]],
   # They read a file of mr/ in whole, whose other half wants what is not linked.
-  'spec': [['../../mr/after.c', '../../mr/jobs/jobs_file.c', '../../mr/jobs/text.c', '../../mr/own_snapshot.c', '../../mr/schema.c'], [specs_dep]],
+  'spec': [['../../mr/after.c', '../../mr/jobs/jobs_file.c', '../../mr/jobs/text.c', '../../mr/own_snapshot.c', '../../mr/resume.c', '../../mr/schema.c'], [specs_dep]],
   'task': [[], [base_dep]],
   'stderr': [[], [base_dep]],
   'spill': [['no_crc.c'], [mr_base_dep]],
