@@ -43,6 +43,7 @@ void progress_reset(struct progress *p, raft_index next)
     p->had_snapshot = false;
     p->repair_number = p->repair_goal = 0;
     p->window = WINDOW_BYTES_FIRST;
+    p->base_ticks = UINT_MAX;
     move(p, PROGRESS_PROBE, next);
 }
 
@@ -63,11 +64,16 @@ bool progress_may_send(const struct progress *p)
     case PROGRESS_PROBE:
         return p->ring_n == 0 && !p->wait_heard;
     case PROGRESS_REPLICATE:
-        return p->ring_n < INFLIGHT_MSGS_MAX && p->ring_bytes < p->window;
+        return p->ring_n < INFLIGHT_MSGS_MAX && p->ring_bytes < INFLIGHT_BYTES_MAX;
     case PROGRESS_SNAPSHOT:
         break;
     }
     return false;
+}
+
+bool progress_has_room(const struct progress *p, raft_index commit)
+{
+    return p->match >= commit || p->ring_bytes < p->window;
 }
 
 void progress_sent(struct progress *p, raft_index last, raft_term term, uint64_t bytes)
@@ -101,11 +107,13 @@ void progress_adapt(struct progress *p, raft_index index, unsigned slow_ticks)
         if (a->last > index)
             break;
         const uint64_t took = p->ticks - a->sent_at;
-        if (took >= slow_ticks)
+        p->base_ticks = (unsigned)MIN(took, p->base_ticks);
+        const uint64_t queued = took - p->base_ticks;
+        if (queued >= slow_ticks)
             p->window -= MIN(a->bytes / 2, p->window - WINDOW_BYTES_MIN);
         else if (p->ring_bytes >= p->window / 2)
             p->window =
-                MIN(p->window + a->bytes * (slow_ticks - took) / slow_ticks, INFLIGHT_BYTES_MAX);
+                MIN(p->window + a->bytes * (slow_ticks - queued) / slow_ticks, INFLIGHT_BYTES_MAX);
     }
 }
 

@@ -54,6 +54,7 @@ struct progress {
     raft_term sent_term;    /* of the newest entry in the ring, which may be compacted by now */
     uint64_t window;        /* bound of ring_bytes; it follows the member's link and disk */
     unsigned ticks;         /* wraps */
+    unsigned base_ticks;    /* the least that an append has taken */
     bool asked;             /* an empty append was sent behind the newest one */
     raft_id via;            /* who relays the appends in the ring (relay.c); or RAFT_NONE */
     uint64_t spare_bytes;   /* so much more may be withheld from it (thrift.c); 0: nothing is */
@@ -70,15 +71,18 @@ void progress_doubt(struct progress *p, raft_index next, bool suspect);
 
 /* May one more append be sent now? (Whether there is anything to send is the caller's question.) */
 bool progress_may_send(const struct progress *p);
+/* Does its window allow one, too? It binds only a member that lacks committed entries: commits may wait for
+ * the others, and the host bounds what is uncommitted. */
+bool progress_has_room(const struct progress *p, raft_index commit);
 /* An append was sent that ends with the entry `last` (>= next) of `term`. */
 void progress_sent(struct progress *p, raft_index last, raft_term term, uint64_t bytes);
 raft_index progress_last_sent(const struct progress *p); /* 0: no append is under way */
 /* Further appends go through `via`, or directly if that is RAFT_NONE. */
 void progress_route(struct progress *p, raft_id via);
 
-/* Before progress_acked: the window shrinks for each append up to `index` that took `slow_ticks` or
- * more, and grows for the others, the more the faster they were. So a member that cannot keep up falls
- * behind in the leader's log, and not in queues that it shares with other groups. */
+/* Before progress_acked: the window shrinks for each append up to `index` that took `slow_ticks`
+ * longer than the base, and grows for the others, the more the faster they were. So a member that cannot keep
+ * up falls behind in the leader's log, and not in queues that it shares with other groups. */
 #define WINDOW_BYTES_MIN   KIB(128)
 #define WINDOW_BYTES_FIRST KIB(512)
 void progress_adapt(struct progress *p, raft_index index, unsigned slow_ticks);

@@ -131,12 +131,20 @@ TEST(what_is_under_way_is_bounded_in_messages)
 TEST(what_is_under_way_is_bounded_in_bytes)
 {
     struct progress p = replicating(0);
-    progress_sent(&p, 1, 1, WINDOW_BYTES_FIRST - 1);
+    progress_sent(&p, 1, 1, INFLIGHT_BYTES_MAX - 1);
     assert_true(progress_may_send(&p));
     progress_sent(&p, 2, 1, 1);
     assert_false(progress_may_send(&p));
     assert_true(progress_acked(&p, 1));
     assert_true(progress_may_send(&p));
+}
+
+TEST(the_window_binds_only_a_member_that_lacks_committed_entries)
+{
+    struct progress p = replicating(5);
+    progress_sent(&p, 6, 1, WINDOW_BYTES_FIRST);
+    assert_true(progress_has_room(&p, 5));
+    assert_false(progress_has_room(&p, 6));
 }
 
 TEST(an_old_acknowledgement_changes_nothing)
@@ -197,26 +205,35 @@ TEST(an_append_that_has_not_arrived_is_asked_for_and_not_sent_again)
     assert_int_equal(p.next, 7); /* not 6: received, though not durable */
 }
 
-/* Sends a full window, which is acknowledged `ticks` later. */
-static void fill_window(struct progress *p, unsigned ticks)
+/* Sends a full window. Each append takes `latency`, and `each` for itself and for those ahead of it. */
+static void fill_window(struct progress *p, unsigned latency, unsigned each)
 {
-    while (progress_may_send(p))
+    while (progress_may_send(p) && progress_has_room(p, p->next))
         progress_sent(p, p->next, 1, WINDOW_BYTES_MIN);
-    pass(p, ticks);
-    progress_adapt(p, p->next - 1, PATIENCE);
-    assert_true(progress_acked(p, p->next - 1));
+    pass(p, latency);
+    while (p->match < p->next - 1) {
+        pass(p, each);
+        progress_adapt(p, p->match + 1, PATIENCE);
+        assert_true(progress_acked(p, p->match + 1));
+    }
 }
 
-TEST(the_window_follows_the_time_that_a_member_takes)
+TEST(the_window_follows_the_rate_of_a_member)
 {
     struct progress p = replicating(0);
     for (unsigned i = 0; i < 8; i++)
-        fill_window(&p, PATIENCE);
-    assert_int_equal(p.window, WINDOW_BYTES_MIN);
-    fill_window(&p, PATIENCE - 1);
-    assert_int_equal(p.window, WINDOW_BYTES_MIN + WINDOW_BYTES_MIN / PATIENCE);
-    for (unsigned i = 0; i < 8; i++)
-        fill_window(&p, 0);
+        fill_window(&p, 0, PATIENCE);
+    assert_in_range(p.window, WINDOW_BYTES_MIN, 3 * WINDOW_BYTES_MIN);
+    for (unsigned i = 0; i < 16; i++)
+        fill_window(&p, 0, 0);
+    assert_int_equal(p.window, INFLIGHT_BYTES_MAX);
+}
+
+TEST(latency_alone_does_not_shrink_the_window)
+{
+    struct progress p = replicating(0);
+    for (unsigned i = 0; i < 16; i++)
+        fill_window(&p, 2 * PATIENCE, 0);
     assert_int_equal(p.window, INFLIGHT_BYTES_MAX);
 }
 
@@ -310,11 +327,11 @@ T_MAIN(T(a_member_that_needed_a_whole_time_out_for_a_round_has_not_caught_up),
        T(a_probe_is_sent_once_and_next_stays), T(an_answered_probe_begins_replication),
        T(an_acknowledgement_before_a_probe_leaves_it_where_it_is),
        T(replication_runs_ahead_of_the_answers), T(what_is_under_way_is_bounded_in_messages),
-       T(what_is_under_way_is_bounded_in_bytes), T(an_old_acknowledgement_changes_nothing),
+       T(what_is_under_way_is_bounded_in_bytes), T(the_window_binds_only_a_member_that_lacks_committed_entries), T(an_old_acknowledgement_changes_nothing),
        T(a_refusal_leads_back_to_the_hint), T(a_refusal_always_leads_back_but_never_below_match),
        T(an_old_refusal_is_ignored),
        T(an_append_that_has_not_arrived_is_asked_for_and_not_sent_again),
-       T(the_window_follows_the_time_that_a_member_takes),
+       T(the_window_follows_the_rate_of_a_member), T(latency_alone_does_not_shrink_the_window),
        T(a_slow_disk_is_not_a_lost_append), T(a_lost_probe_is_repeated_where_it_was),
        T(a_snapshot_stops_appends_until_it_is_sent), T(an_acknowledged_snapshot_begins_replication),
        T(a_snapshot_that_came_to_nothing_is_noticed),
