@@ -67,7 +67,7 @@
  * Mounts report their load, and the names that they remove. */
 #define LEVEL_8 8
 /* The results of a session that has timed out are kept, and its client may ask for them. Group 0 lists
- * the clients' certificates.
+ * the clients' certificates. Followers relay appends.
  * Mounts take turns at a row, and stamp an inode before they remove blocks beyond its size.
  * A lock row lists its waiters. */
 #define LEVEL_9 9

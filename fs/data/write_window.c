@@ -70,5 +70,7 @@ void write_window_stored(struct write_window *w, uint64_t bytes, uint64_t in_fli
         return;
     pthread_mutex_lock(&w->lock);
     delay_window_sample(&w->window, bytes, in_flight * w->files, sent_ns, clock_mono_ns());
+    if (in_flight == bytes)
+        delay_window_raise_floor(&w->window);
     pthread_mutex_unlock(&w->lock);
 }

@@ -604,6 +604,7 @@ static void wind_down(struct sim *s)
     for (unsigned id = 1; id <= NODES; id++) {
         bandwidth_set(s, id, FAST);
         sim_node(s, id)->disk->rate = 0;
+        sim_node(s, id)->distance = 0;
     }
     AWAIT(s, SEC(10), clients_idle(s));
     sim_settle(s);

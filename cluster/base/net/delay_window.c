@@ -3,10 +3,9 @@
 
 #include <glib.h>
 
-#define PERIOD_NS UINT64_C(10000000000)
-/* The base must rise when a disk gets slower. But under lasting load it also takes in the queue of the
- * other senders, who would then push each other up without end. */
-#define BASE_RISE_NS UINT64_C(100000000)
+#define PERIOD_NS         UINT64_C(10000000000)
+#define BASE_RISE_NS      UINT64_C(100000000)
+#define FLOOR_RISE_MAX_NS UINT64_C(1000000000)
 
 static uint64_t least_of(uint64_t known_ns, uint64_t ns)
 {
@@ -39,4 +38,10 @@ void delay_window_sample(struct delay_window *w, uint64_t bytes, uint64_t in_fli
     } else if (in_flight >= w->size / 2) { /* else it says nothing about a larger window */
         w->size = MIN(w->size + bytes * (w->target_ns - delay_ns) / w->target_ns, w->most);
     }
+}
+
+void delay_window_raise_floor(struct delay_window *w)
+{
+    const uint64_t recent_ns = least_of(w->least_ns[1], w->least_ns[0]);
+    w->floor_ns = MAX(w->floor_ns, MIN(recent_ns, FLOOR_RISE_MAX_NS));
 }

@@ -6,6 +6,9 @@
  * grows while transfers take less than base + target, and shrinks while they take more. It at most doubles
  * or halves in a round trip. So it follows whichever link, disk or processor is the limit.
  *
+ * Under lasting load that least time takes in the queues of other senders, who would push each other up
+ * without end. So the base stays within 100 ms of the *floor*, the least time since the load began.
+ *
  * Pure: the caller tells the time, and does the locking.
  */
 #pragma once
@@ -31,3 +34,6 @@ static inline bool delay_window_is_open(const struct delay_window *w, uint64_t i
 /* A transfer of `bytes` has ended well. in_flight: when it began, with itself. */
 void delay_window_sample(struct delay_window *w, uint64_t bytes, uint64_t in_flight,
                          uint64_t began_ns, uint64_t now_ns);
+/* The last transfer met no queue that the owner knows of. So the path itself may have become slower, and
+ * the floor rises to the least recent time, but not beyond a second. */
+void delay_window_raise_floor(struct delay_window *w);

@@ -14,6 +14,9 @@
 #define RATE_HOLDS_MS 60000
 #define PAUSE_MS      1000
 #define DOUBLINGS_MAX 6U
+/* A link on which one takes an election timeout could not be told from a hung middle follower. */
+#define LARGE_ENTRY_BYTES KIB(512)
+#define FARTHER_US        5000 /* in round trips */
 /* Of the direct rate: other load can slow the middle follower to the first, a fault to the second. */
 #define BUSY_PERCENT   75
 #define FAULTY_PERCENT 30
@@ -164,11 +167,20 @@ static uint64_t middle_percent(struct group *g)
 
 /* --- decisions -------------------------------------------------------------------------------- */
 
-/* The writer's machine comes last, because it sends all bytes once already. Otherwise all leaders go
- * round the ids in one direction, so that each machine sends on one link. */
+static bool is_farther(const struct follower *a, const struct follower *b)
+{
+    return a->peer->congestion.backlog.round_trip_us >
+           (uint64_t)b->peer->congestion.backlog.round_trip_us + FARTHER_US;
+}
+
+/* A distant follower comes last, because each commit waits for the middle one. Else the writer's machine
+ * does, because it sends all bytes once already. Otherwise all leaders go round the ids in one
+ * direction, so that each machine sends on one link. */
 static unsigned choose_middle(const struct chain *c, raft_id self)
 {
     const struct follower *f = c->followers;
+    if (is_farther(&f[0], &f[1]) || is_farther(&f[1], &f[0]))
+        return is_farther(&f[0], &f[1]);
     const bool first_writes = f[0].peer->link->machine == c->machine;
     const bool second_writes = f[1].peer->link->machine == c->machine;
     if (first_writes != second_writes)
@@ -207,6 +219,7 @@ static void choose_route(struct group *g)
     const struct node *n = g->node;
     const bool pays = n->level >= LEVEL_9 && has_writers(c, n->now) && !one_lags(g) &&
                       n->now < c->direct_rate_until &&
+                      c->direct_rate * n->config.election_ticks >= LARGE_ENTRY_BYTES &&
                       n->now >= MAX(c->crowded_until, c->paused_until);
     if (c->middle == RAFT_NONE && pays) {
         const unsigned middle = choose_middle(c, n->config.id);

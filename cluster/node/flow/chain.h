@@ -7,8 +7,9 @@
  * only while that pays and all is well:
  *
  * - It has three voters and no learner, all at LEVEL_9, directly linked and up to date.
+ * - They are in one zone, or in three.
  * - One or two sessions write in bulk. More of them keep all leaders' links busy anyway.
- * - Both of the leader's links have lately been full at once.
+ * - Both of the leader's links have lately been full at once, at about 14 Mbit/s or more.
  *
  * The chain ends in order if a follower falls behind, or if the middle one takes less than it did without
  * the chain. It is aborted, which may repeat entries, if a follower fails or the middle one takes far less.

@@ -22,6 +22,7 @@ struct queued_write {
 struct large_entry {
     raft_index index;
     uint64_t bytes, in_flight, arrived_ns, proposed_ns;
+    bool is_alone; /* it found no queue on this node */
 };
 
 struct write_queue {
@@ -29,6 +30,7 @@ struct write_queue {
     uint64_t turn;  /* of the last one that went on */
     GQueue entries; /* struct large_entry that are not committed, by index */
     uint64_t in_flight;
+    bool is_overtaken; /* since the last release, by an entry that need not wait */
     struct delay_window window;
 };
 
@@ -47,7 +49,15 @@ static void count_proposed(struct group *g, struct request *r, raft_index index)
     if (bytes < LARGE_WRITE_BYTES)
         return;
     q->in_flight += bytes;
-    const struct large_entry e = {index, bytes, q->in_flight, r->began_ns, now_ns(g->node)};
+    const struct large_entry e = {
+        .index = index,
+        .bytes = bytes,
+        .in_flight = q->in_flight,
+        .arrived_ns = r->began_ns,
+        .proposed_ns = now_ns(g->node),
+        .is_alone = q->in_flight == bytes && !saturation_delays(g),
+    };
+    q->is_overtaken |= !r->queued && q->waiting.length > 0;
     g_queue_push_tail(&q->entries, g_memdup2(&e, sizeof(e)));
 }
 
@@ -63,6 +73,8 @@ static void count_committed(struct group *g)
     while ((e = g_queue_peek_head(&q->entries)) != NULL && e->index <= MIN(s.commit, s.persisted)) {
         const uint64_t now = now_ns(g->node);
         delay_window_sample(&q->window, e->bytes, e->in_flight, e->proposed_ns, now);
+        if (e->is_alone)
+            delay_window_raise_floor(&q->window);
         saturation_count_write(g->node, now - e->arrived_ns);
         q->in_flight -= e->bytes;
         g_free(g_queue_pop_head(&q->entries));
@@ -88,8 +100,18 @@ static gint by_turn(gconstpointer queued, gconstpointer added, gpointer unused)
     return a->turn <= b->turn ? -1 : 1;
 }
 
+/* Under the same id, the client would take a refusal of the copy for the answer to the new request. */
+static void drop_copy(struct request *copy, const struct conn *c, uint64_t id)
+{
+    if (copy->token == c->token && copy->id == id)
+        request_destroy(copy);
+    else
+        request_fail(copy, -ERR_BUSY, 0, NULL);
+}
+
 /* A write that was sent again removes its earlier copy, and keeps that one's turn. */
-static uint64_t take_turn(struct group *g, const struct msg_txn *t, size_t bytes)
+static uint64_t take_turn(struct group *g, const struct conn *c, uint64_t id,
+                          const struct msg_txn *t, size_t bytes)
 {
     uint64_t turn = g->write_queue->turn;
     for (GList *l = g->write_queue->waiting.head; l; l = l->next) {
@@ -98,7 +120,7 @@ static uint64_t take_turn(struct group *g, const struct msg_txn *t, size_t bytes
             continue;
         turn = w->turn;
         if (w->session != 0 && w->seq == t->seq) {
-            request_fail(dequeue(g, l), -ERR_BUSY, 0, NULL);
+            drop_copy(dequeue(g, l), c, id);
             return turn;
         }
     }
@@ -115,9 +137,10 @@ int write_queue_admit(struct group *g, struct conn *c, uint64_t id, const struct
     chain_note_writer(g, t->client, c->machine);
     /* The batches of a delegation have an order, and a recall may wait for them. */
     if (n->again_queued || delegation_is_used(t) ||
-        (q->waiting.length == 0 && delay_window_is_open(&q->window, q->in_flight)))
+        (q->waiting.length == 0 && !g->hold && delay_window_is_open(&q->window, q->in_flight)))
         return 0;
-    struct queued_write w = {.session = t->client, .seq = t->seq, .turn = take_turn(g, t, body.n)};
+    struct queued_write w = {
+        .session = t->client, .seq = t->seq, .turn = take_turn(g, c, id, t, body.n)};
     if (n->queued_write_bytes + body.n <= WRITE_QUEUE_BYTES_MAX)
         w.request = request_create(n, c, id, MSG_txn, BYTES_NONE);
     if (!w.request)
@@ -132,12 +155,16 @@ int write_queue_admit(struct group *g, struct conn *c, uint64_t id, const struct
     return WRITE_QUEUED;
 }
 
-/* A leader whose disk is full commits nothing. Its writes go on, to be refused. */
+/* Entries that need not wait could keep the window full, so each takes a waiting write along. During a hold
+ * nothing is proposed, so all writes would leave the queue, and enter the log together afterwards. */
 static bool may_release(const struct group *g)
 {
     const struct write_queue *q = g->write_queue;
-    return q->waiting.length > 0 &&
-           (delay_window_is_open(&q->window, q->in_flight) || !group_is_leader(g));
+    if (q->waiting.length == 0)
+        return false;
+    if (!group_is_leader(g)) /* its disk is full; they go on, to be refused */
+        return true;
+    return !g->hold && (q->is_overtaken || delay_window_is_open(&q->window, q->in_flight));
 }
 
 static void release(struct group *g)
@@ -146,6 +173,7 @@ static void release(struct group *g)
     count_committed(g);
     while (may_release(g)) {
         q->turn = ((const struct queued_write *)q->waiting.head->data)->turn;
+        q->is_overtaken = false;
         request_serve(dequeue(g, q->waiting.head));
     }
 }

@@ -2,6 +2,7 @@
 /* Large writes at a leader whose disk does not keep up (flow/write_queue.h). */
 #include "cluster/node/flow/write_queue.h"
 #include "cluster/node/hold.h"
+#include "tests/unit/kv/claim.h"
 #include "tests/unit/node/cluster.h"
 
 #define WRITES 16
@@ -95,9 +96,13 @@ TEST(a_write_that_is_sent_again_under_its_id_gets_one_answer)
 {
     static const uint8_t value[BYTES];
     struct busy b = busy_leader();
-    struct kv_write write = {.op = KV_PUT, .key = test_key(b.c, "first"), .value = bytes_of(value, BYTES)};
-    const struct msg_txn t = {
-        .client = b.first.session, .seq = WRITES, .acked_below = 1, .n_writes = 1, .writes = &write};
+    struct kv_write write = {
+        .op = KV_PUT, .key = test_key(b.c, "first"), .value = bytes_of(value, BYTES)};
+    const struct msg_txn t = {.client = b.first.session,
+                              .seq = WRITES,
+                              .acked_below = 1,
+                              .n_writes = 1,
+                              .writes = &write};
     struct enc again = {0};
     FRAME(&again, txn, b.last_id, &t);
     client_send(b.first.k, &again);
@@ -107,18 +112,27 @@ TEST(a_write_that_is_sent_again_under_its_id_gets_one_answer)
     cluster_destroy(b.c);
 }
 
-/* Write-back batches never wait, and could else keep the window full for ever. */
-TEST(entries_that_have_not_waited_do_not_shut_out_all_others)
+/* Batches never wait, and could else keep the window full for ever. */
+TEST(a_write_back_batch_takes_a_waiting_write_along)
 {
-    struct cluster *c = cluster_create(&(struct cluster_options){.n = 1, .segment_bytes = MIB(8)});
-    const struct writer first = writer_at(c), second = writer_at(c);
-    cluster_hold_syncs(c, 1, true);
-    (void)put(&first, 1, "first", BYTES);
-    const raft_index last = cluster_status(c, 1).last;
-    (void)put(&second, 1, "second", BYTES);
-    assert_int_equal(cluster_status(c, 1).last, last + 1);
-    cluster_hold_syncs(c, 1, false);
-    cluster_destroy(c);
+    static const uint8_t value[BYTES];
+    struct busy b = busy_leader();
+    const size_t before = waiting(&b);
+    struct kv_compare held = delegated(&b.c->arena, 1, 1);
+    struct kv_write write = {
+        .op = KV_PUT, .key = test_key(b.c, "second"), .value = bytes_of(value, BYTES)};
+    const struct msg_txn batch = {.client = b.second.session,
+                                  .seq = 1,
+                                  .acked_below = 1,
+                                  .n_compares = 1,
+                                  .compares = &held,
+                                  .n_writes = 1,
+                                  .writes = &write};
+    (void)CLIENT_ASK(b.second.k, txn, &batch);
+    (void)cluster_rounds(b.c, 4);
+    assert_true(waiting(&b) < before);
+    cluster_hold_syncs(b.c, 1, false);
+    cluster_destroy(b.c);
 }
 
 TEST(a_hold_leaves_the_writes_in_their_queue)
@@ -161,6 +175,6 @@ TEST(a_write_beyond_the_budget_is_busy)
 T_MAIN(T(a_small_write_passes_the_large_ones), T(a_session_does_not_wait_for_all_writes_of_another),
        T(a_write_that_is_sent_again_replaces_its_waiting_copy),
        T(a_write_that_is_sent_again_under_its_id_gets_one_answer),
-       T(entries_that_have_not_waited_do_not_shut_out_all_others),
-       T(a_hold_leaves_the_writes_in_their_queue),
-       T(the_writes_of_a_closed_connection_are_dropped), T(a_write_beyond_the_budget_is_busy))
+       T(a_write_back_batch_takes_a_waiting_write_along),
+       T(a_hold_leaves_the_writes_in_their_queue), T(the_writes_of_a_closed_connection_are_dropped),
+       T(a_write_beyond_the_budget_is_busy))
