@@ -44,7 +44,7 @@ struct net_peer {
 struct net_backlog {
     size_t unsent;            /* wait in this machine */
     size_t unacked;           /* these, and those that the other machine has not acknowledged yet */
-    uint64_t acked; /* since it was opened, with parts of frames */
+    uint64_t acked, received; /* since it was opened, with parts of frames */
     uint32_t round_trip_us; /* the least of the last minutes */
 };
 

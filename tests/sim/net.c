@@ -572,7 +572,8 @@ static struct net_backlog op_backlog(const struct net_conn *nc)
     return (struct net_backlog){.unsent = flow_unsent(c->sim, &c->flow),
                                 .unacked = unacked(c),
                                 .acked = c->sent - unacked(c),
-                                .round_trip_us = (uint32_t)(2 * distance(c) / US(1))};
+                                .received = c->other->sent - unacked(c->other),
+.round_trip_us = (uint32_t)(2 * distance(c) / US(1))};
 }
 
 static void op_close(struct net_conn *nc)

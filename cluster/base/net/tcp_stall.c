@@ -58,6 +58,7 @@ struct net_backlog tcp_backlog(int fd, size_t queued)
         .unsent = queued + info.tcpi_notsent_bytes,
         .unacked = queued + (size_t)unacked,
         .acked = info.tcpi_bytes_acked,
+        .received = info.tcpi_bytes_received,
         .round_trip_us = info.tcpi_min_rtt,
     };
 }
