@@ -19,7 +19,7 @@ unmount saved
 
 say "a shuffle"
 printf 'input: /d/data\nmap: cat\nreduce: cut -c 1-8\nsplit: %sK\nreduces: 3\n' $((kib / 4)) >shuffle.job
-run_job() { cp shuffle.job kv/jobs && grep -q done kv/jobs/shuffle/wait; }
+run_job() { cp shuffle.job kv/jobs && grep -q "done" kv/jobs/shuffle/wait; }
 beside_writer shuffle $((kib * 3 / 2)) run_job
 same "$(LC_ALL=C sort kv/jobs/shuffle/out/part-* | cksum)" "$(cut -c 1-8 data | LC_ALL=C sort | cksum)" "the result"
 [ "$new_leaders" -gt 0 ] || ! grep 'cannot be fetched' n?.log || fail "a fetch was given up"
