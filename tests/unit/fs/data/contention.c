@@ -48,6 +48,7 @@ static void begin(void)
     w.dir = limited_dir(w.p.a.v, FS_ROOT, "d", BYTES, "10G");
     w.rng = t_rng();
     w.p.a.v->core->space_wait_ns = w.p.b.v->core->space_wait_ns = 0;
+    w.p.b.v->data->no_marks = true; /* or each open after a rollback would wait for a second */
 }
 
 static void end(void)
