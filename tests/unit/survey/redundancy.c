@@ -17,7 +17,7 @@ struct play {
     struct group_readiness own[NODES][GROUPS];
     struct group_status replicas[NODES][GROUPS];
     struct group_member unlinked[NODES];
-    struct counter counters[NODES][3];
+    struct counter counters[NODES][4];
     struct msg_node_status_reply replies[NODES];
     struct msg_readiness_reply readiness[NODES];
     struct status_node nodes[NODES];
@@ -247,6 +247,32 @@ TEST(a_learner_that_catches_up_is_shown_and_raises_no_alarm)
     assert_false(waits(&p));
 }
 
+static void lags_beside_writers(struct play *p, uint64_t bytes)
+{
+    begin(p, 3);
+    p->counters[0][3] = (struct counter){bytes_str("write_wait_ms"), 400};
+    p->replies[0].n_counters = 4;
+    p->seen[2][2].state = REPLICA_BEHIND;
+    p->seen[2][2].bytes_left = bytes;
+}
+
+TEST(a_short_backlog_on_a_full_link_is_well_but_a_drain_waits_for_it)
+{
+    struct play p;
+    lags_beside_writers(&p, 3000000);
+    finds(&p, "well\n");
+    assert_int_equal(without(&p, "2"), OUTLOOK_LATER);
+}
+
+TEST(a_long_backlog_on_a_full_link_is_degraded)
+{
+    struct play p;
+    lags_beside_writers(&p, 300000000);
+    finds(&p,
+          "degraded\nn3 is behind in the log of group 2: it lacks about 300 MB, time left unknown\n"
+          "group 2 stops if one more of its nodes fails\n");
+}
+
 TEST(a_joint_configuration_needs_a_spare_voter_in_both_halves)
 {
     struct play p;
@@ -438,6 +464,8 @@ T_MAIN(T(one_node_alone_is_well_and_so_are_three_and_more), T(two_nodes_are_not_
        T(a_group_whose_majority_needs_a_replica_that_catches_up_does_not_serve),
        T(followers_that_could_not_elect_a_leader_are_not_well),
        T(a_learner_that_catches_up_is_shown_and_raises_no_alarm),
+       T(a_short_backlog_on_a_full_link_is_well_but_a_drain_waits_for_it),
+       T(a_long_backlog_on_a_full_link_is_degraded),
        T(a_joint_configuration_needs_a_spare_voter_in_both_halves),
        T(an_older_leader_is_judged_by_what_it_does_report),
        T(a_group_that_has_not_joined_puts_no_file_at_risk),

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A group of the cluster answers nothing for long: the files that lie elsewhere do not feel it. */
+#include "cluster/base/clock.h"
 #include "tests/unit/fs/volume_t.h"
 
 #define FILES 20
@@ -53,6 +54,7 @@ struct writer {
     struct volume_file *f;
     pthread_t thread;
     bool done;
+    uint64_t mtime_ns;
 };
 
 #define SIZE MIB(6) /* more than a file may have in memory */
@@ -194,6 +196,45 @@ TEST(stat_after_the_last_write_of_a_large_file_is_final)
     assert_int_equal(before.size, after.size);
     assert_int_equal(before.mtime_ns, after.mtime_ns);
     assert_int_equal(before.ctime_ns, after.ctime_ns);
+    pair_end(&w);
+}
+
+static void *stat_for_mtime(void *arg)
+{
+    struct writer *t = arg;
+    struct volume_attr a;
+    T_OK(volume_stat(t->v, volume_file_ino(t->f), &a));
+    t->mtime_ns = a.mtime_ns;
+    __atomic_store_n(&t->done, true, __ATOMIC_SEQ_CST);
+    return NULL;
+}
+
+/* Like a flush on a slow link. True once that has taken longer than an outage, or stat has given up. */
+static bool advance(const struct writer *stat, uint64_t began_ns)
+{
+    progress_step();
+    return clock_mono_ns() > began_ns + OUTAGE_NS * 5 / 4 || __atomic_load_n(&stat->done, __ATOMIC_SEQ_CST);
+}
+
+TEST(stat_waits_for_a_flush_that_is_slow_but_advances)
+{
+    struct pair w = pair_begin();
+    struct writer stat = {.v = w.a.v, .f = create_file(w.a.v, "f", O_RDWR)};
+    const fs_ino ino = volume_file_ino(stat.f);
+    T_OK(vnode_claim(stat.f->vn));
+    put(stat.f, "text", 0);
+    const uint64_t began_ns = clock_mono_ns();
+    (void)progress_count_in(&stat.f->vn->progress);
+    progress_step();
+    assert_int_equal(pthread_create(&stat.thread, NULL, stat_for_mtime, &stat), 0);
+    T_EVENTUALLY(advance(&stat, began_ns));
+    (void)progress_count_in(NULL);
+    const bool gave_up = __atomic_load_n(&stat.done, __ATOMIC_SEQ_CST);
+    vnode_release(stat.f->vn);
+    pthread_join(stat.thread, NULL);
+    volume_file_close(stat.f);
+    assert_false(gave_up);
+    assert_int_equal(attr_of(w.b.v, ino).mtime_ns, stat.mtime_ns);
     pair_end(&w);
 }
 
@@ -483,6 +524,7 @@ T_MAIN(T(space_of_removed_files_is_free_all_the_same),
        T(what_nobody_flushed_is_written_all_the_same),
        T(stat_stops_waiting_for_a_flush_when_a_write_waits_for_room),
        T(stat_after_the_last_write_of_a_large_file_is_final),
+       T(stat_waits_for_a_flush_that_is_slow_but_advances),
        T(a_sync_of_all_files_does_not_wait_for_later_data),
        T(files_that_cannot_be_flushed_tell_their_size_and_are_closed),
        T(a_file_is_cut_though_what_lies_there_cannot_be_freed_yet),
