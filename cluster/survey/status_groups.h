@@ -18,6 +18,10 @@ struct status_node {
     const struct msg_readiness_reply *readiness; /* NULL also if it is too old for that */
     int error;                                   /* why it did not answer */
 };
+
+/* From this value of the counter write_wait_ms on, a link or disk is the limit. */
+#define WRITE_WAIT_BUSY_MS 50
+
 /* Its replica of this group; NULL: none, or no answer. */
 const struct group_status *status_replica(const struct status_node *n, uint32_t gid);
 /* What a node counts by this name (cluster/node/status.c); `otherwise`: it is too old to tell. */
@@ -41,6 +45,8 @@ struct status_groups {
     GArray *all;                           /* struct group_view, by gid */
     const struct msg_groups_reply *places; /* borrowed; NULL: nobody tells where the groups live */
     const struct msg_config_reply *config; /* the latest; borrowed; NULL: it is not known */
+    /* A replica may lack so many bytes and still count, while large writes wait at its leader. */
+    uint64_t backlog_max;
 };
 
 /* A member counts as up if its leader heard it within so long. */

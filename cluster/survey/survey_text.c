@@ -8,8 +8,6 @@
 #include "cluster/survey/health/unready.h"
 #include "cluster/survey/zone_list.h"
 
-#define WRITE_WAIT_SHOWN_MS 50
-
 static void head_text(const struct survey *s, GString *out)
 {
     g_string_append_printf(out, "cluster %016" PRIx64 ": ", client_cluster(s->client));
@@ -109,7 +107,7 @@ static void up_text(const struct survey *s, const struct surveyed *a, GString *o
 static void saturation_text(const struct status_node *n, GString *out)
 {
     const uint64_t ms = n->reply ? status_counter(n->reply, "write_wait_ms", 0) : 0;
-    if (ms >= WRITE_WAIT_SHOWN_MS)
+    if (ms >= WRITE_WAIT_BUSY_MS)
         g_string_append_printf(out,
                                "n%u: large writes wait %" PRIu64 " ms; its links are full %" PRIu64
                                "%% of the time, its log is busy %" PRIu64 "%%\n",

@@ -25,6 +25,7 @@
 
 #define ROOM_PERCENT 10 /* of a disk, that should be left for data */
 #define SLOW_LOG_MS  100
+#define BACKLOG_MAX  MIB(32)
 /* A large write takes its time, above all while the stores write the same data. */
 #define SLOW_BYTES_PER_MS 2000
 
@@ -232,7 +233,7 @@ static int worst_first(const void *a, const void *b)
     return (int)y->how - (int)x->how;
 }
 
-void health_judge(const struct health_view *v, GArray *ret)
+static void judge_all(const struct health_view *v, GArray *ret)
 {
     if (judge_revoked(v, ret) || health_refused_majority(v, ret))
         return;
@@ -320,4 +321,14 @@ void findings_json(const GArray *findings, struct json *j)
     }
     json_close(j, ']');
     json_close(j, '}');
+}
+
+/* On full links one follower is always a little behind. A drain waits for it, but it needs no attention. */
+void health_judge(const struct health_view *v, GArray *ret)
+{
+    struct status_groups groups = *v->groups;
+    struct health_view tolerant = *v;
+    groups.backlog_max = BACKLOG_MAX;
+    tolerant.groups = &groups;
+    judge_all(&tolerant, ret);
 }

@@ -123,6 +123,14 @@ static uint8_t combine(uint8_t seen, const struct status_node *n, uint32_t gid)
     return seen == REPLICA_READY ? own : seen;
 }
 
+static bool is_merely_busy(const struct status_groups *g, const struct group_view *v,
+                           const struct member_readiness *m)
+{
+    return m->state == REPLICA_BEHIND && m->bytes_left > 0 && m->bytes_left <= g->backlog_max &&
+           status_counter(status_node(g, v->leader)->reply, "write_wait_ms", 0) >=
+               WRITE_WAIT_BUSY_MS;
+}
+
 unsigned redundancy_members(const struct status_groups *g, const struct group_view *v,
                             struct replica_view ret[NODES_MAX])
 {
@@ -138,6 +146,8 @@ unsigned redundancy_members(const struct status_groups *g, const struct group_vi
     for (unsigned i = 0; i < n; i++) {
         const struct status_node *node = status_node(g, ret[i].is.node);
         ret[i].answers = node && node->reply;
+        if (is_merely_busy(g, v, &ret[i].is))
+            ret[i].is.state = REPLICA_READY;
         if (ret[i].answers)
             ret[i].is.state = combine(ret[i].is.state, node, v->gid);
     }

@@ -252,8 +252,8 @@ static void lags_beside_writers(struct play *p, uint64_t bytes)
     begin(p, 3);
     p->counters[0][3] = (struct counter){bytes_str("write_wait_ms"), 400};
     p->replies[0].n_counters = 4;
-    p->seen[2][2].state = REPLICA_BEHIND;
-    p->seen[2][2].bytes_left = bytes;
+    p->seen[1][2].state = REPLICA_BEHIND;
+    p->seen[1][2].bytes_left = bytes;
 }
 
 TEST(a_short_backlog_on_a_full_link_is_well_but_a_drain_waits_for_it)
@@ -269,8 +269,8 @@ TEST(a_long_backlog_on_a_full_link_is_degraded)
     struct play p;
     lags_beside_writers(&p, 300000000);
     finds(&p,
-          "degraded\nn3 is behind in the log of group 2: it lacks about 300 MB, time left unknown\n"
-          "group 2 stops if one more of its nodes fails\n");
+          "degraded\nn3 is behind in the log of group 1: it lacks about 300 MB, time left unknown\n"
+          "group 1 stops if one more of its nodes fails\n");
 }
 
 TEST(a_joint_configuration_needs_a_spare_voter_in_both_halves)
