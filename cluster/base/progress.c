@@ -2,6 +2,7 @@
 #include "cluster/base/progress.h"
 
 #include <stddef.h>
+#include "cluster/base/clock.h"
 
 static _Thread_local progress_counter *current;
 static _Thread_local progress_change_fn *on_change;
@@ -18,7 +19,7 @@ progress_counter *progress_count_in(progress_counter *counter)
 void progress_step(void)
 {
     if (current)
-        (*current)++;
+        *current = clock_mono_ns();
 }
 
 void progress_on_change(progress_change_fn *fn, void *ctx)

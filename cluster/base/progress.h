@@ -9,10 +9,10 @@
 
 #include <stdint.h>
 
-/* Rises while some work advances; the amount means nothing. Any thread may read it. */
+/* When some work last advanced, by clock_mono_ns; 0: never. Any thread may read it. */
 typedef _Atomic uint64_t progress_counter;
 
-/* From now on progress_step raises this counter, which is borrowed; NULL: none. Returns the one before. */
+/* From now on progress_step sets this counter, which is borrowed; NULL: none. Returns the one before. */
 progress_counter *progress_count_in(progress_counter *counter);
 void progress_step(void);
 

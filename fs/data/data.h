@@ -41,10 +41,11 @@ struct vnode {
     bool claimed;           /* a thread has the flush slot */
     bool streams;           /* a flusher has it, and will take what fills the buffer meanwhile */
     unsigned claimants;     /* threads that wait for it */
-    unsigned blocked;       /* writes that wait for room in the buffers */
-    uint64_t refill_ns;     /* until when the writer that last waited is expected to wait again */
-    bool known;             /* `last` holds something */
-    struct inode last;      /* the newest state seen of the cluster's inode (no target) */
+    _Atomic unsigned finishers; /* threads that flush it for close or fsync */
+    unsigned blocked;           /* writes that wait for room in the buffers */
+    uint64_t refill_ns; /* until when the writer that last waited is expected to wait again */
+    bool known;         /* `last` holds something */
+    struct inode last;  /* the newest state seen of the cluster's inode (no target) */
     struct buffer dirty, flushing;
     /* The data version on which they and the holder of the flush slot build. Only this mount's commits
      * advance it meanwhile. */

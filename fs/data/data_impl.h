@@ -17,6 +17,7 @@ struct flusher {
     struct volume *v;
     pthread_t thread;
     uint64_t since_ns;       /* volume.lock: when it took its vnode; 0: it has none */
+    const struct vnode *vn;  /* volume.lock: that one */
     struct group_set groups; /* volume.lock: that this flush may wait for */
     GQueue aside; /* volume.lock: vnodes, each with a reference, that would wait as it does */
 };
@@ -71,7 +72,8 @@ void vnode_retire_if_lost(struct vnode *vn);
 /* Takes the flush slot, in turn. -EINTR; -EIO if the file is lost. */
 NODISCARD int vnode_claim(struct vnode *vn);
 NODISCARD int vnode_claim_until(struct vnode *vn, uint64_t until_ns); /* or -ETIMEDOUT */
-/* The same; -EBUSY as soon as a write waits for room. */
+/* The same; -EBUSY as soon as a write waits for room. Unless the file has finishers, the time-out is postponed
+ * while its flush advances. */
 NODISCARD int vnode_claim_for_stat(struct vnode *vn, uint64_t until_ns);
 /* 1: w has its result, so the slot was not taken. */
 NODISCARD int vnode_claim_for(struct vnode *vn, const struct write_waiter *w);
@@ -219,6 +221,8 @@ uint64_t *
 vnode_bytes(const struct vnode *vn); /* atomic: the total that its buffers count towards */
 /* Whether it needs groups that have blocked another flush for OUTAGE_NS. */
 bool flush_would_wait(struct vnode *vn);
+/* The same, but a flush that is slow does not count while it advances. */
+bool flush_would_hang(struct vnode *vn);
 /* Wakes the flushers when memory is short. False: their queue is empty. */
 bool flushers_hurry(struct volume *v);
 bool flushers_crowded(const struct volume *v); /* memory is short: all dirty files are due */

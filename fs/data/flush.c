@@ -521,7 +521,9 @@ static int flush_claimed(struct vnode *vn, enum contents contents)
     return rc;
 }
 
-int vnode_flush(struct vnode *vn, enum flush_reason reason)
+/* A writer's stat(2) must show final times, so it waits for a flush however slow. But `ls -l` does not wait long for
+ * a file whose writer is in close or fsync. */
+static int flush_for(struct vnode *vn, enum flush_reason reason)
 {
     enum slot slot = policies[reason].slot;
     if (slot == SLOT_HELD)
@@ -530,8 +532,9 @@ int vnode_flush(struct vnode *vn, enum flush_reason reason)
     bool buffered = vnode_is_buffered(vn);
     bool clean = !buffered && !vn->claimed && !vn->lost && !vn->suspended &&
                  !vn->rollback.saved.holder;
+    const bool is_patient = reason == FLUSH_STAT && !vn->finishers;
     pthread_mutex_unlock(&vn->lock);
-    if (clean || (slot == SLOT_BOUNDED && (!buffered || flush_would_wait(vn))))
+    if (clean || (slot == SLOT_BOUNDED && (!buffered || (is_patient ? flush_would_hang(vn) : flush_would_wait(vn)))))
         return 0;
     /* If the session has ended, this suspends the file, and the wait for that can be interrupted. */
     if (vn->v->recovers && slot == SLOT_WAIT)
@@ -542,6 +545,15 @@ int vnode_flush(struct vnode *vn, enum flush_reason reason)
         return rc;
     rc = flush_claimed(vn, policies[reason].contents);
     vnode_release(vn);
+    return rc;
+}
+
+int vnode_flush(struct vnode *vn, enum flush_reason reason)
+{
+    const unsigned finishes = reason == FLUSH_CLOSE || reason == FLUSH_FSYNC;
+    vn->finishers += finishes;
+    const int rc = flush_for(vn, reason);
+    vn->finishers -= finishes;
     return rc;
 }
 

@@ -133,6 +133,7 @@ static struct vnode *next_due(struct flusher *f)
             vn = g_queue_pop_head(&v->data->dirty);
             vn->dirty_since = 0;
             f->since_ns = now;
+            f->vn = vn;
         } else if (at < UINT64_MAX) {
             cond_wait_until(&v->data->flusher_wake, &v->lock, at + TOGETHER_NS);
         } else if (!v->stopping) {
@@ -167,28 +168,41 @@ static void count_aside(struct vnode *vn, bool aside)
     __atomic_add_fetch(vnode_bytes(vn), bytes, __ATOMIC_RELAXED);
 }
 
-/* A flush that has taken so long and waits for none but these groups; NULL: there is none.
- * volume.lock is held. */
-static struct flusher *long_flush(struct volume *v, const struct group_set *groups, uint64_t ns)
+/* A flush that has taken so long and waits for none but these groups; NULL: there is none. is_stuck: the time counts
+ * from its last progress. volume.lock is held. */
+static struct flusher *long_flush(struct volume *v, const struct group_set *groups, uint64_t ns, bool is_stuck)
 {
     uint64_t now = clock_mono_ns();
     for (unsigned i = 0; i < v->data->n_flushers; i++) {
         struct flusher *f = &v->data->flushers[i];
-        if (f->since_ns && now - f->since_ns >= ns && has_all(groups, &f->groups))
+        if (!f->since_ns || !has_all(groups, &f->groups))
+            continue;
+        const uint64_t advanced_ns = is_stuck ? f->vn->progress : 0;
+        if (now >= MAX(f->since_ns, advanced_ns) + ns)
             return f;
     }
     return NULL;
 }
 
-bool flush_would_wait(struct vnode *vn)
+static bool meets_outage(struct vnode *vn, bool is_stuck)
 {
     pthread_mutex_lock(&vn->lock);
     struct group_set groups = groups_of(vn);
     pthread_mutex_lock(&vn->v->lock);
-    bool waits = long_flush(vn->v, &groups, OUTAGE_NS) != NULL;
+    bool waits = long_flush(vn->v, &groups, OUTAGE_NS, is_stuck) != NULL;
     pthread_mutex_unlock(&vn->v->lock);
     pthread_mutex_unlock(&vn->lock);
     return waits;
+}
+
+bool flush_would_wait(struct vnode *vn)
+{
+    return meets_outage(vn, false);
+}
+
+bool flush_would_hang(struct vnode *vn)
+{
+    return meets_outage(vn, true);
 }
 
 /* What a flush of vn waits for. If another thread has the flush slot now, that may wait for any
@@ -223,7 +237,7 @@ static bool lay_aside(struct flusher *f, struct vnode *vn)
     pthread_mutex_lock(&vn->lock);
     struct group_set groups = groups_of(vn);
     pthread_mutex_lock(&v->lock);
-    struct flusher *other = is_clean(vn) ? NULL : long_flush(v, &groups, LONG_FLUSH_NS);
+    struct flusher *other = is_clean(vn) ? NULL : long_flush(v, &groups, LONG_FLUSH_NS, false);
     if (other) {
         g_queue_push_tail(&other->aside, vn);
         count_aside(vn, true);

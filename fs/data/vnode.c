@@ -192,6 +192,8 @@ static int claim(struct vnode *vn, uint64_t until_ns, const struct write_waiter 
      * out. */
     while (rc == 0 && !gives_up(vn, w, for_stat) &&
            (vn->claimed || vn->suspended || (vn->claimants > 0 && !waited))) {
+        const uint64_t advanced_ns = for_stat && !vn->finishers ? vn->progress : 0;
+        until_ns = MAX(until_ns, advanced_ns ? advanced_ns + OUTAGE_NS : 0);
         vn->claimants++;
         rc = clock_mono_ns() < until_ns ? vnode_wait(vn) : -ETIMEDOUT;
         vn->claimants--;
