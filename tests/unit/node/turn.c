@@ -280,6 +280,22 @@ TEST(a_distant_client_rests_three_times_as_long_while_others_go_on)
     cluster_destroy(x.c);
 }
 
+TEST(so_does_one_that_gives_its_turn_up)
+{
+    begin();
+    x.paced = true;
+    assert_true(is_answered(ask(A)));
+    cluster_run(x.c, 5);
+    assert_true(is_answered(give_up(A)));
+    const uint64_t again = ask(A);
+    take_slow_turn(B, 0);
+    cluster_run(x.c, 14);
+    assert_false(is_answered(again));
+    cluster_run(x.c, 2);
+    assert_true(is_answered(again));
+    cluster_destroy(x.c);
+}
+
 TEST(it_does_not_rest_if_the_others_are_as_distant)
 {
     begin();
@@ -409,7 +425,7 @@ T_MAIN(T(reads_are_answered_in_order_each_after_the_write_before),
        T(a_client_that_cannot_write_does_not_queue),
        T(a_request_for_a_turn_reads_a_key_and_writes_none), T(requests_pass_a_full_queue),
        T(a_distant_client_rests_three_times_as_long_while_others_go_on),
-       T(it_does_not_rest_if_the_others_are_as_distant), T(nor_after_a_turn_that_is_not_paced),
+       T(so_does_one_that_gives_its_turn_up), T(it_does_not_rest_if_the_others_are_as_distant), T(nor_after_a_turn_that_is_not_paced),
        T(a_row_that_another_client_is_about_to_write_is_not_promised),
        T(a_delegated_row_has_no_turns), T(the_holder_of_other_rows_gets_its_turn),
        T(those_that_wait_are_sent_to_the_next_leader), T(or_to_the_next_owner_of_the_shard),

@@ -403,16 +403,34 @@ TEST(blocks_are_sent_again_while_older_mounts_may_remove_them_without_a_stamp)
     end();
 }
 
-TEST(stamps_are_written_a_level_before_they_are_trusted)
+static void clean_at_level_7(void)
 {
-    for (unsigned level = LEVEL_7; level <= LEVEL_8; level++) {
-        begin();
-        fake_level(w.p.k, level);
-        const unsigned alone = writes_alone(&extension);
-        flush_against(&extension, clean_for_flush, alone, alone);
-        assert_int_equal(row_of(w.p.b.v, w.p.ino).shrunk != 0, level == LEVEL_8);
-        end();
-    }
+    fake_level(w.p.k, LEVEL_7);
+    clean_for_flush();
+    fake_level(w.p.k, LEVEL_9);
+}
+
+static void shrink_and_grow_at_level_7(void)
+{
+    fake_level(w.p.k, LEVEL_7);
+    shrink_and_grow_further();
+    fake_level(w.p.k, LEVEL_9);
+}
+
+TEST(a_mount_that_has_missed_two_levels_removes_no_blocks_unnoticed)
+{
+    begin();
+    const unsigned last = writes_alone(&extension);
+    flush_against(&extension, clean_at_level_7, last, last);
+    end();
+}
+
+TEST(nor_does_its_truncation)
+{
+    begin();
+    const unsigned last = writes_alone(&middle);
+    flush_against(&middle, shrink_and_grow_at_level_7, last, last);
+    end();
 }
 
 static bool is_long(void)
@@ -553,6 +571,26 @@ TEST(a_mount_alone_asks_for_no_turn)
     end();
 }
 
+TEST(nor_if_it_changes_the_file_in_other_ways_between_appends)
+{
+    begin();
+    open_both(middle, O_WRONLY | O_APPEND | O_DSYNC);
+    struct volume_file *f = open_file(w.p.a.v, w.p.ino, O_RDWR | O_DSYNC);
+    put(w.p.f, "line", 0);
+    put(f, "header", 0);
+    put(w.p.f, "line", 0);
+    T_OK(volume_fallocate(f, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, KIB(300), &root));
+    put(w.p.f, "line", 0);
+    resize(w.p.a.v, w.p.ino, 10);
+    put(w.p.f, "line", 0);
+    put(w.p.f, "line", 0);
+    assert_int_equal(w.p.f->vn->shared_ns, 0);
+    assert_int_equal(fake_turns(w.p.a.client).asked, 0);
+    volume_file_close(f);
+    close_both();
+    end();
+}
+
 /* --- readers ---------------------------------------------------------------------------------- */
 
 static void stamp_after_each_read(void *arg UNUSED)
@@ -592,13 +630,13 @@ T_MAIN(T(blocks_are_sent_once_while_another_mount_updates_a_header),
        T(blocks_below_the_size_are_sent_once_while_the_file_grows),
        T(a_repeated_transaction_counts_each_filled_hole_once),
        T(blocks_are_sent_again_while_older_mounts_may_remove_them_without_a_stamp),
-       T(stamps_are_written_a_level_before_they_are_trusted),
+       T(a_mount_that_has_missed_two_levels_removes_no_blocks_unnoticed), T(nor_does_its_truncation),
        T(no_change_at_any_step_of_a_flush_spoils_the_file_or_its_usage),
        T(nor_do_random_changes_at_many_steps),
        T(blocks_of_a_session_that_has_timed_out_are_not_shown),
        T(a_flush_ends_although_it_loses_every_compare_outside_its_turns),
        T(so_does_a_truncation_that_has_to_look_for_garbage), T(so_does_an_append),
        T(an_append_that_follows_a_conflict_begins_with_a_turn),
-       T(a_change_that_has_become_moot_gives_its_turn_up), T(a_mount_alone_asks_for_no_turn),
+       T(a_change_that_has_become_moot_gives_its_turn_up), T(a_mount_alone_asks_for_no_turn), T(nor_if_it_changes_the_file_in_other_ways_between_appends),
        T(a_hole_can_be_read_while_another_mount_stamps_without_a_pause),
        T(a_stamp_is_noticed_however_many_versions_have_passed))

@@ -2,7 +2,8 @@
 /* Blocked requests are listed in the lock's row, and go in order. None that is gone holds up the others. */
 #include "cluster/base/proto/restoring.h"
 #include "fs/lock/lock_delegation.h"
-#include "tests/unit/fs/volume_t.h"
+#include "fs/lock/waiting.h"
+#include "tests/unit/fs/writeback/writeback_t.h"
 
 enum { HOLDER = 1000 };
 
@@ -313,6 +314,62 @@ TEST(a_mount_that_has_not_heard_of_level_9_wakes_waiters)
     end();
 }
 
+/* --- write-back --- */
+
+static void begin_with_log(void)
+{
+    const enum writeback_mounts before = mounts_writeback;
+    w = writeback_pair();
+    mounts_writeback = before;
+    w.f = create_file(w.b.v, "f", O_RDWR);
+    w.ino = volume_file_ino(w.f);
+    row = (struct locks){.list = g_array_new(FALSE, FALSE, sizeof(struct range))};
+}
+
+static void log_a_change(void)
+{
+    static unsigned names;
+    T_OK(try_mknod(w.a.v, find(w.a.v, FS_ROOT, "d"), numbered(names++)));
+    assert_true(stats_of(&w.a).log_changes > 0);
+}
+
+TEST(a_mount_sends_its_log_before_it_asks_for_a_turn)
+{
+    begin_with_log();
+    log_a_change();
+    T_OK(locks_read_in_turn(w.a.v, w.ino, &row));
+    turn_give_up();
+    assert_int_equal(stats_of(&w.a).log_changes, 0);
+    end();
+}
+
+static void *release_batches_after_turn(void *arg UNUSED)
+{
+    T_EVENTUALLY(fake_turns(w.a.client).given_up == 1);
+    fake_hold_batches(w.a.client, false);
+    return NULL;
+}
+
+static void *hold_a_change(void *arg UNUSED)
+{
+    log_a_change();
+    fake_hold_batches(w.a.client, true);
+    return NULL;
+}
+
+TEST(it_gives_the_turn_up_if_a_later_change_holds_up_its_write)
+{
+    pthread_t helper;
+    begin_with_log();
+    T_OK(locks_read_in_turn(w.a.v, w.ino, &row));
+    assert_int_equal(pthread_create(&helper, NULL, hold_a_change, NULL), 0);
+    pthread_join(helper, NULL);
+    assert_int_equal(pthread_create(&helper, NULL, release_batches_after_turn, NULL), 0);
+    T_OK(locks_write(w.a.v, w.ino, &row, volume_session(w.a.v), NULL));
+    pthread_join(helper, NULL);
+    end();
+}
+
 /* --- waiters and holders that are gone --- */
 
 TEST(an_interrupted_lock_request_is_withdrawn)
@@ -336,6 +393,24 @@ TEST(all_waiters_of_a_dead_mount_are_struck_at_once)
     T_OK(lock(&w.a, HOLDER, F_WRLCK, true));
     assert_int_equal(fake_writes(w.a.client) - before, 2);
     assert_int_equal(listed() + wake_keys(), 0);
+    end();
+}
+
+/* The first mount finds this waiter of the second in a row. */
+static bool is_struck(uint32_t ticket, bool due)
+{
+    struct waiters all = {
+        1, {{.want.session = volume_session(w.b.v), .ticket = ticket, .due = due}}};
+    waiting_strike(w.a.v, &all, volume_session(w.a.v));
+    return all.n == 0;
+}
+
+TEST(a_waiter_that_is_due_once_more_is_not_struck_at_once)
+{
+    begin(F_WRLCK);
+    T_EVENTUALLY(is_struck(1, true));
+    assert_false(is_struck(1, false));
+    assert_false(is_struck(1, true));
     end();
 }
 
@@ -482,6 +557,20 @@ TEST(wake_keys_go_with_their_file)
     end();
 }
 
+TEST(they_do_so_also_if_a_write_fails)
+{
+    for (unsigned failing = 1; failing <= 3; failing++) {
+        leave_wake_key();
+        volume_file_close(TAKE(w.f));
+        struct volume_file *last = open_file(w.a.v, w.ino, O_RDONLY);
+        T_OK(volume_unlink(w.a.v, FS_ROOT, "f", &root));
+        fake_fail_write(w.a.client, failing, -ERR_NO_SPACE);
+        volume_file_close(last);
+        T_EVENTUALLY(fake_count_keys(w.k, 'L') == 0);
+        end();
+    }
+}
+
 TEST(wake_keys_go_after_a_restore)
 {
     struct txn t CLEANUP(txn_finish) = {0};
@@ -507,9 +596,9 @@ T_MAIN(T(a_waiter_is_due_unless_a_holder_or_an_earlier_due_waiter_conflicts),
        T(the_grant_brings_the_inode_that_the_last_holder_has_changed),
        T(no_delegation_is_taken_while_a_waiter_is_listed), T(below_level_9_no_waiter_is_listed),
        T(a_mount_that_has_not_heard_of_level_9_wakes_waiters),
-       T(an_interrupted_lock_request_is_withdrawn),
+       T(a_mount_sends_its_log_before_it_asks_for_a_turn), T(it_gives_the_turn_up_if_a_later_change_holds_up_its_write), T(an_interrupted_lock_request_is_withdrawn),
        T(all_waiters_of_a_dead_mount_are_struck_at_once),
-       T(a_dead_mount_that_has_filled_the_row_is_struck),
+       T(a_waiter_that_is_due_once_more_is_not_struck_at_once), T(a_dead_mount_that_has_filled_the_row_is_struck),
        T(requests_with_a_short_timeout_get_the_lock_past_a_dead_waiter),
        T(a_restarted_mount_removes_its_old_records_without_waiting),
        T(a_waiter_that_was_struck_lists_itself_again),
@@ -518,4 +607,4 @@ T_MAIN(T(a_waiter_is_due_unless_a_holder_or_an_earlier_due_waiter_conflicts),
        T(a_session_that_lost_its_lock_but_has_a_waiter_is_fenced),
        T(a_lock_request_waits_on_after_its_session_has_timed_out),
        T(status_output_takes_no_waiter_for_a_holder), T(wake_keys_go_with_their_file),
-       T(wake_keys_go_after_a_restore))
+       T(they_do_so_also_if_a_write_fails), T(wake_keys_go_after_a_restore))
