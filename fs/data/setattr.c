@@ -129,12 +129,6 @@ void inode_take_setattr(struct inode *n, const struct setattr *s, uint64_t time)
     n->ctime = s->which & VOLUME_CTIME ? s->a->ctime_ns : time;
 }
 
-/* The record shows a reader that blocks were freed, even after the file has grown back (read.c). */
-static bool records_shrinking(struct volume *v, const struct inode *old, uint64_t size)
-{
-    return size < old->size && client_level(v->client) >= LEVEL_8;
-}
-
 static void write_size(struct volume *v, struct txn *t, const struct inode *old, uint64_t size)
 {
     struct bytes key = KEY(key_inode(old->ino));
@@ -146,7 +140,7 @@ static void write_size(struct volume *v, struct txn *t, const struct inode *old,
     txn_add64(t, key, INODE_DATA_VERSION, 1);
     if (size == 0)
         txn_emptied(v, t, old);
-    if (records_shrinking(v, old, size))
+    if (size < old->size) /* at every level, as in truncate.c */
         txn_set32(t, key, INODE_SHRUNK, (uint32_t)(old->data_version + 1));
 }
 
@@ -167,7 +161,7 @@ static void free_near(struct txn *t, const struct inode *old, uint64_t size)
 
 /* What the transaction made of the inode: its state before, which the reply has, and our changes.
  */
-static int take_result(struct volume *v, const struct txn *t, uint64_t counted,
+static int take_result(const struct txn *t, uint64_t counted,
                        const struct setattr *s, struct inode *n)
 {
     struct inode now;
@@ -176,7 +170,7 @@ static int take_result(struct volume *v, const struct txn *t, uint64_t counted,
         return rc;
     now.tail = BYTES_NONE;
     if (s->which & VOLUME_SIZE) {
-        if (records_shrinking(v, &now, s->a->size))
+        if (s->a->size < now.size)
             now.shrunk = (uint32_t)(now.data_version + 1);
         now.counted = counted;
         now.size = s->a->size;
@@ -209,7 +203,7 @@ static int setattr_once(struct vnode *vn, struct inode *n, const struct setattr 
     rc = resize ? volume_run(v, &t) : volume_run_or_resend(v, &t);
     rollback_commit(vn, &saved, rc);
     if (rc == 0)
-        rc = take_result(v, &t, counted, s, n);
+        rc = take_result(&t, counted, s, n);
     if (rc == 0 && saved.holder) {
         n->content_id = saved.row.ino;
         n->place = saved.new_place;

@@ -60,12 +60,10 @@ static int keep_garbage(struct volume *v, const struct inode *n, uint64_t end, u
     return 0;
 }
 
-/* Mounts rely on the stamp from LEVEL_9 on. It is written a level earlier, because they learn of a new one at
- * different times. Returns inode.shrunk after t. */
-static uint32_t txn_stamp(struct volume *v, struct txn *t, const struct inode *n)
+/* Returns inode.shrunk after t. Stamps are written at every level: it may have jumped to LEVEL_9, from which other
+ * mounts rely on them, before this one hears of that. */
+static uint32_t txn_stamp(struct txn *t, const struct inode *n)
 {
-    if (client_level(v->client) < LEVEL_8)
-        return n->shrunk;
     const uint32_t stamps = (uint32_t)(n->data_version + 1) << 16 | (uint16_t)n->shrunk;
     uint8_t *p = arena_alloc(&t->arena, 4);
     put_le32(p, stamps);
@@ -79,7 +77,7 @@ static int run_step(struct volume *v, struct txn *t, struct inode *n)
 {
     const bool waits = v->recovers && client_level(v->client) >= LEVEL_9;
     const unsigned patience = volume_thread_patience(waits ? 0 : volume_timeout_ms());
-    const uint32_t stamps = txn_stamp(v, t, n);
+    const uint32_t stamps = txn_stamp(t, n);
     txn_add64(t, KEY(key_inode(n->ino)), INODE_DATA_VERSION, 1);
     int rc = volume_run(v, t);
     (void)volume_thread_patience(patience);

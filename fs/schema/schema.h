@@ -88,8 +88,8 @@ enum inode_offset {
     INODE_CTIME = 64,
     INODE_BTIME = 72,
     INODE_RDEV = 80,        /* u32 */
-    INODE_SHRUNK = 80,      /* u32, LEVEL_8, files: the data version at which it last shrank */
-    INODE_CLEANED = 82,     /* u16, LEVEL_8, over its upper half: see inode_may_be_cleaned */
+    INODE_SHRUNK = 80,      /* u32, files: two stamps, see inode_may_have_shrunk */
+    INODE_CLEANED = 82,     /* u16: the upper one */
     INODE_QUOTA = 84,       /* u32, LEVEL_6: the quota for which it counts; 0: none */
     INODE_PARENT = 88,      /* u64, directories */
     INODE_PLACE = 88,       /* u64, LEVEL_6, regular files: see struct content; 0: the content id */
@@ -165,7 +165,8 @@ uint64_t inode_next_append(const struct inode *n);
 /* Two stamps share the field `shrunk` of a regular file. A truncation to a smaller size writes its data version to all
  * of it. A removal of blocks beyond the size writes its own to the upper half. So each half tells, modulo 2^16, when
  * that last happened. These return whether it can have been after the data version `since`. They may err towards
- * true, more often the more versions have passed. */
+ * true, more often the more versions have passed. Stamps are written at every level, since no release misreads them;
+ * but only from LEVEL_9 on do all mounts write them. */
 bool inode_may_have_shrunk(const struct inode *n, uint64_t since);
 bool inode_may_be_cleaned(const struct inode *n, uint64_t since);
 
