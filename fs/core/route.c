@@ -2,13 +2,17 @@
 /* Where a transaction goes on its way to the cluster: through fs/writeback with `-o writeback`, or to the
  * volume's snapshot. */
 #include "fs/core/core_impl.h"
+#include "fs/core/turn.h"
 
+#include "cluster/base/clock.h"
 #include "cluster/base/level.h"
 #include "cluster/base/log.h"
 #include "cluster/base/progress.h"
 
 /* A new range costs each busy delegation a request, so the first one is large enough for most work. */
 #define FIRST_RANGE_MOUNTS 8
+/* So long a write may keep its turn while it waits for the log or a delegation. */
+#define WAIT_IN_TURN_NS UINT64_C(20000000)
 
 int route_start(struct volume *v)
 {
@@ -63,6 +67,25 @@ static bool log_change(struct volume *v, struct txn *t, struct writeback_change 
     return logged;
 }
 
+/* As writeback_route, but other mounts do not wait long for this one's log. */
+static int find_route(struct writeback *wb, struct txn *t, const struct writeback_caller *caller,
+                      struct writeback_change *ret)
+{
+    if (turn_awaits(t)) {
+        struct writeback_caller hasty = *caller;
+        hasty.deadline_ns = clock_mono_ns() + WAIT_IN_TURN_NS;
+        const int route = writeback_route(wb, t, &hasty, ret);
+        if (route != -ERR_TIMEOUT)
+            return route;
+        turn_give_up();
+    }
+    const int route = writeback_route(wb, t, caller, ret);
+    if (route != WRITEBACK_SEND || !t->turn.session)
+        return route;
+    const int rc = writeback_sync(wb, caller); /* the write that follows would wait for that */
+    return rc && rc != -ERR_IO ? rc : route;   /* a lost log is that write's business */
+}
+
 int route_begin(struct volume *v, struct txn *t, bool pipelined)
 {
     if (v->snapshot) {
@@ -76,7 +99,7 @@ int route_begin(struct volume *v, struct txn *t, bool pipelined)
     int route;
     caller.pipelined |= pipelined;
     do
-        route = writeback_route(v->core->writeback, t, &caller, &change);
+        route = find_route(v->core->writeback, t, &caller, &change);
     while (route == WRITEBACK_LOG && !log_change(v, t, &change));
     if (route == WRITEBACK_SEND)
         return ROUTE_SEND;

@@ -43,9 +43,14 @@ static bool writes_row(const struct txn *t)
     return false;
 }
 
+bool turn_awaits(const struct txn *t)
+{
+    return held.client && !t->turn.session;
+}
+
 void turn_before(const struct txn *t)
 {
-    if (held.client && !t->turn.session && !writes_row(t))
+    if (turn_awaits(t) && !writes_row(t))
         turn_give_up();
 }
 

@@ -6,7 +6,8 @@
  * This only makes the write's compare likely to hold: the leader may grant no turn, and does not say so.
  * Ask only if the next request is meant to write the row. A thread has one turn at most. It ends with
  * that write, whatever the result. It is given up, at the price of a request, if the read fails, and
- * before any other transaction of the thread, volume_backoff and live_sessions.
+ * before any other transaction of the thread, volume_backoff and live_sessions. With write-back, the read
+ * first waits for the log, and the turn is given up if the write is held up all the same (route.c).
  *
  * Call turn_give_up before any other wait, and before returning. A turn that is left to expire delays the
  * others by 200 ms, and this mount gets none in that group for 10 s.
@@ -27,6 +28,9 @@ enum turn_kind {
 void turn_ask(struct volume *v, struct txn *t, enum turn_kind kind);
 /* Costs nothing if the thread has no turn. */
 void turn_give_up(void);
+
+/* Whether other mounts may be waiting for t, which is about to be routed. */
+bool turn_awaits(const struct txn *t);
 
 /* For session.c, around each transaction. sent: it went to the cluster; rc is the client's result. */
 void turn_before(const struct txn *t);
