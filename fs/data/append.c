@@ -12,9 +12,9 @@
 
 #include "cluster/base/clock.h"
 
-/* After another mount has changed the file, appends are not buffered for this long. */
+/* After an append has met another mount's change, appends are not buffered for this long. */
 #define SHARED_NS UINT64_C(10000000000)
-/* And for this long they would probably lose their compare, so they begin by asking for a turn. */
+/* And for this long they ask for a turn at once, since that mount is probably still at work. */
 #define CONTENDED_NS UINT64_C(50000000)
 
 static int append_once(struct vnode *vn, struct inode *n, const struct buffer *b)
@@ -52,11 +52,11 @@ static int append_once(struct vnode *vn, struct inode *n, const struct buffer *b
     return 0;
 }
 
-/* Records whether the file has changed since the last append here. at: its row before this one. */
+/* Records whether another mount has changed the file since the last append here. at: its row before this one. */
 static void detect_sharing(struct vnode *vn, const struct inode *at)
 {
     pthread_mutex_lock(&vn->lock);
-    if (vn->appended && at->data_version != vn->appended)
+    if (vn->appended && at->data_version > vn->own_version)
         vn->shared_ns = clock_mono_ns();
     pthread_mutex_unlock(&vn->lock);
 }
@@ -64,7 +64,7 @@ static void detect_sharing(struct vnode *vn, const struct inode *at)
 static void note_appended(struct vnode *vn, const struct inode *after)
 {
     pthread_mutex_lock(&vn->lock);
-    vn->appended = after->data_version;
+    vn->appended = vn->own_version = after->data_version;
     pthread_mutex_unlock(&vn->lock);
 }
 

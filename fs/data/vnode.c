@@ -325,6 +325,8 @@ static void note_commit(struct vnode *vn, const struct change *change)
     rollback_stepped(vn, change->old_version, change->version);
     marks_committed(volume_marks(vn->v), vn->ino, change->version);
     vn->base_version = change->version;
+    if (vn->own_version == change->old_version)
+        vn->own_version = change->version;
     vnode_save(vn);
 }
 
