@@ -557,18 +557,24 @@ TEST(wake_keys_go_with_their_file)
     end();
 }
 
-TEST(they_do_so_also_if_a_write_fails)
+static _Atomic bool stranded;
+
+static void look_for_stranded_keys(void *arg UNUSED)
 {
-    for (unsigned failing = 1; failing <= 3; failing++) {
-        leave_wake_key();
-        volume_file_close(TAKE(w.f));
-        struct volume_file *last = open_file(w.a.v, w.ino, O_RDONLY);
-        T_OK(volume_unlink(w.a.v, FS_ROOT, "f", &root));
-        fake_fail_write(w.a.client, failing, -ERR_NO_SPACE);
-        volume_file_close(last);
-        T_EVENTUALLY(fake_count_keys(w.k, 'L') == 0);
-        end();
-    }
+    if (fake_count_keys(w.k, 'I') == 1 && fake_count_keys(w.k, 'L') > 0)
+        stranded = true;
+    fake_before_write(w.a.client, 1, look_for_stranded_keys, NULL);
+}
+
+TEST(they_go_first_since_the_mount_may_die_at_any_write)
+{
+    leave_wake_key();
+    volume_file_close(TAKE(w.f));
+    fake_before_write(w.a.client, 1, look_for_stranded_keys, NULL);
+    T_OK(volume_unlink(w.a.v, FS_ROOT, "f", &root));
+    T_EVENTUALLY(fake_count_keys(w.k, 'L') == 0);
+    assert_false(stranded);
+    end();
 }
 
 TEST(wake_keys_go_after_a_restore)
@@ -607,4 +613,4 @@ T_MAIN(T(a_waiter_is_due_unless_a_holder_or_an_earlier_due_waiter_conflicts),
        T(a_session_that_lost_its_lock_but_has_a_waiter_is_fenced),
        T(a_lock_request_waits_on_after_its_session_has_timed_out),
        T(status_output_takes_no_waiter_for_a_holder), T(wake_keys_go_with_their_file),
-       T(they_do_so_also_if_a_write_fails), T(wake_keys_go_after_a_restore))
+       T(they_go_first_since_the_mount_may_die_at_any_write), T(wake_keys_go_after_a_restore))
