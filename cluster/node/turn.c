@@ -36,7 +36,7 @@ struct turn {
 /* A client's latest paced turn. */
 struct pace {
     uint64_t client;
-    uint64_t took_ns; /* from the answer until its write came */
+    uint64_t took_ns; /* from the answer until its write or TURN_END came */
     uint64_t came_ns, rest_ns;
 };
 
@@ -168,7 +168,7 @@ static void ban(struct group *g, uint64_t client)
         g_array_append_val(g->turns->bans, b);
 }
 
-/* The holder's write has come. Only the time beyond that of the fastest other client counts, or clients
+/* The holder has written or given up. Only the time beyond that of the fastest other client counts, or clients
  * that are equally distant would leave the row idle. No timer could end a rest of less than a tick. */
 static void note_pace(struct row *w)
 {
@@ -344,10 +344,15 @@ bool turn_is_awaited(const struct group *g, struct bytes key, uint64_t client)
 
 /* --- TURN_READ and TURN_END ------------------------------------------------------------------- */
 
+static bool is_holder(const struct row *w, uint64_t client, uint64_t number)
+{
+    return w->holder.client == client && w->holder.number == number;
+}
+
 /* Ends the turn, or answers its read without one. False: it is not here. */
 static bool withdraw(struct row *w, uint64_t client, uint64_t number)
 {
-    if (w && w->state != ROW_FREE && w->holder.client == client && w->holder.number == number) {
+    if (w && w->state != ROW_FREE && is_holder(w, client, number)) {
         end_turn(w);
         return true;
     }
@@ -357,6 +362,14 @@ static bool withdraw(struct row *w, uint64_t client, uint64_t number)
             return true;
         }
     return false;
+}
+
+/* For TURN_END. The others have waited as long as for a write. */
+static bool give_up(struct row *w, uint64_t client, uint64_t number)
+{
+    if (w && w->state == ROW_GRANTED && is_holder(w, client, number) && w->holder.paced)
+        note_pace(w);
+    return withdraw(w, client, number);
 }
 
 static bool has_shard(const struct node *n, struct bytes key)
@@ -414,7 +427,7 @@ int serve_turn_end(struct conn *c, uint64_t id, struct bytes body)
         return -ERR_DENIED;
     struct group *g = route_shard_group(n, get_be16(m.key.p));
     /* A read that was interrupted may still wait for its read point. This one's comes no earlier. */
-    if (g && group_is_leader(g) && !withdraw(row_find(g, m.key), m.client, m.number))
+    if (g && group_is_leader(g) && !give_up(row_find(g, m.key), m.client, m.number))
         return group_read_for(g, c, id, MSG_turn_end, body);
     conn_answer_status(n, c->token, id, 0, 0, NULL);
     return 0;

@@ -14,8 +14,8 @@
  *   not wait, an outcome, and whatever uses a delegation. So does one that finds the queue full.
  * - A read is answered at once, without a turn, if the queue is full, the row is delegated, or the
  *   client is read-only, has no session, or has let a turn expire in this group within TURN_BAN_MS.
- * - After a *paced* turn, a client that was slower than the others rests, while they go on. So a distant
- *   client occupies the row for about a quarter of the time.
+ * - After a *paced* turn, used or given up, a client that was slower than the others rests, while they go
+ *   on. So a distant client occupies the row for about a quarter of the time.
  *
  * All this is in the leader's memory. It ends with the leadership, or when the shard leaves.
  */
