@@ -3,7 +3,8 @@
  * lock_row.h - reads, writes and watches the row of a file's locks and waiters. Private to fs/lock. Any thread.
  *
  * Invariant: a waiter's *wake key* exists exactly while the row lists that waiter as due. The transaction that writes
- * the row keeps it so. A waiter watches only its key, so an unlock wakes only those who can lock.
+ * the row keeps it so; only a reclaim or a restore deletes the two apart. A listed waiter watches only its key, so an
+ * unlock wakes only those of them who can lock.
  */
 #pragma once
 

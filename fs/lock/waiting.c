@@ -16,7 +16,7 @@ struct lock_waits {
     pthread_mutex_t lock;
     struct rng rng;
     GHashTable *tickets;  /* a set: those of this mount's requests */
-    GHashTable *seen_due; /* another mount's ticket -> uint64_t: when it was first found due */
+    GHashTable *seen_due; /* another mount's ticket -> uint64_t: since when it was always found due */
     GHashTable *live;     /* live_sessions; or NULL */
     uint64_t live_ns;     /* when that came */
 
@@ -127,7 +127,9 @@ void waiting_strike(struct volume *v, struct waiters *all, uint64_t session)
         const bool is_ours = one->want.session == session;
         if (is_ours && !g_hash_table_contains(w->tickets, GUINT_TO_POINTER(one->ticket)))
             waiters_remove(all, one->ticket);
-        else if (!is_ours && one->due && is_overdue(w, one->ticket))
+        else if (!one->due) /* a request that does not wait may have passed it */
+            g_hash_table_remove(w->seen_due, GUINT_TO_POINTER(one->ticket));
+        else if (!is_ours && is_overdue(w, one->ticket))
             waiters_remove_session(all, one->want.session);
     }
     pthread_mutex_unlock(&w->lock);

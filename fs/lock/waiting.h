@@ -22,7 +22,7 @@ void waiting_withdraw(struct volume *v, fs_ino ino);
 NODISCARD int waiting_pause(struct volume *v);
 
 /* Removes from a row that was just read the waiters that will not lock: those of this session whose tickets were
- * returned, and all of another session if this mount has found one of them due a poll ago, too. A waiter that is struck
+ * returned, and all of another session if this mount has found one of them due for a poll or more. A waiter that is struck
  * by mistake lists itself again. */
 void waiting_strike(struct volume *v, struct waiters *all, uint64_t session);
 
