@@ -411,10 +411,11 @@ static int stand_aside(struct change_request *r)
 static int wait_listed(struct change_request *r)
 {
     struct volume *v = r->vn->v;
+    const unsigned max_age_ms = r->ended ? WAIT_MS : WAITER_POLL_MS;
     if (!r->ended)
         r->ended = g_array_new(FALSE, FALSE, sizeof(uint64_t));
     const unsigned known = r->ended->len;
-    int rc = waiting_find_ended(v, &r->row, r->want->session, r->ended);
+    int rc = waiting_find_ended(v, &r->row, r->want->session, max_age_ms, r->ended);
     if (rc || r->ended->len > known)
         return rc ? rc : 1;
     rc = locks_await_due(v, r->vn->ino, r->ticket, WAITER_POLL_MS, &r->row);

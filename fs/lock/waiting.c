@@ -205,13 +205,15 @@ static void add_missing(const struct locks *l, uint64_t own, GHashTable *live, G
 }
 
 /* The cached list lacks the newest sessions. So only one that was asked for after the row proves that one has ended. */
-int waiting_find_ended(struct volume *v, const struct locks *l, uint64_t session, GArray *ended)
+int waiting_find_ended(struct volume *v, const struct locks *l, uint64_t session,
+                       unsigned max_age_ms, GArray *ended)
 {
     struct lock_waits *w = v->waiting;
     g_autoptr(GArray) suspects = g_array_copy(ended);
     GHashTable *live;
     pthread_mutex_lock(&w->lock);
-    add_missing(l, session, clock_mono_ns() < w->live_ns + POLL_NS ? w->live : NULL, suspects);
+    const bool is_recent = clock_mono_ns() < w->live_ns + max_age_ms * UINT64_C(1000000);
+    add_missing(l, session, is_recent ? w->live : NULL, suspects);
     pthread_mutex_unlock(&w->lock);
     if (suspects->len == ended->len)
         return 0;

@@ -27,6 +27,6 @@ NODISCARD int waiting_pause(struct volume *v);
 void waiting_strike(struct volume *v, struct waiters *all, uint64_t session);
 
 /* Adds to `ended` (uint64_t) the other sessions that are in the row and have ended. It asks the cluster unless all of
- * them were alive within the last poll, and adds none if there is no answer. */
+ * them were alive within the last max_age_ms, and adds none if there is no answer. */
 NODISCARD int waiting_find_ended(struct volume *v, const struct locks *l, uint64_t session,
-                                 GArray *ended);
+                                 unsigned max_age_ms, GArray *ended);
