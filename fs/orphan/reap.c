@@ -9,8 +9,8 @@
 
 #include "cluster/base/clock.h"
 
-/* Inodes per transaction: each takes two compares, or two reads. */
-#define REAP_MAX (TXN_READS_MAX / 2)
+/* Inodes per transaction: each takes three compares, or three reads. */
+#define REAP_MAX (TXN_READS_MAX / 3)
 _Static_assert(TXN_COMPARES_MAX >= TXN_READS_MAX, "a transaction takes as many compares");
 #define REAP_MS 1000
 /* The most shards that one transaction may write. */
@@ -30,28 +30,11 @@ static void add_removal(struct txn *t, fs_ino ino, const struct inode *n)
 {
     txn_delete(t, KEY(key_inode(ino)));
     txn_delete(t, KEY(key_orphan(ino)));
-    txn_get_part(t, KEY(key_lock(ino)), 0, 1); /* for run_removals */
     txn_delete(t, KEY(key_lock(ino)));
     if (n)
         txn_count_inode(t, n, -1);
     for (uint32_t b = 0; n && b < BLOCKS_WITH_INODE; b++)
         txn_delete(t, KEY(key_block(ino_shard(ino), inode_content_id(n), b)));
-}
-
-/* A lock row that is not empty by now was left by a dead mount, which may have left wake keys too. That is rare, and
- * the transaction has no room for a range of each inode. */
-static int run_removals(struct volume *v, struct txn *t)
-{
-    const int rc = volume_run(v, t);
-    for (uint32_t i = 0; rc == 0 && i < MIN(t->m.n_reads, t->reply.n_reads); i++) {
-        struct key lo, hi;
-        fs_ino ino;
-        if (t->reply.reads[i].value.n == 0 || key_parse_ino(t->m.reads[i].key, 'L', &ino))
-            continue;
-        range_wakes(ino, &lo, &hi);
-        (void)!delete_range(v, key_view(&lo), key_view(&hi), NULL);
-    }
-    return rc;
 }
 
 /* Deletes the blocks outside the inode's shard. They go first, because only the inode leads to
@@ -79,19 +62,27 @@ static int delete_far_blocks(struct keeper *k, const struct inode *n)
 
 /* Deletes what the inode's own transaction does not. That runs last, so that after an interruption
  * the orphan mark leads to what is left. n NULL: the inode is gone already, as a directory's is. */
-static int delete_rest(struct keeper *k, fs_ino ino, const struct inode *n, bool attributed)
+static int delete_rest(struct keeper *k, fs_ino ino, const struct inode *n, bool attributed,
+                       bool has_wake_keys)
 {
     struct key lo, hi;
-    range_xattrs(ino, &lo, &hi);
     int rc = n ? delete_far_blocks(k, n) : 0;
-    return rc == 0 && attributed ? delete_range(k->v, key_view(&lo), key_view(&hi), NULL) : rc;
+    range_xattrs(ino, &lo, &hi);
+    if (rc == 0 && attributed)
+        rc = delete_range(k->v, key_view(&lo), key_view(&hi), NULL);
+    range_wakes(ino, &lo, &hi);
+    if (rc == 0 && has_wake_keys) /* of a mount that died while it waited for a lock */
+        rc = delete_range(k->v, key_view(&lo), key_view(&hi), NULL);
+    return rc;
 }
 
 static void look_at(struct txn *t, fs_ino ino)
 {
     struct key lo, hi;
-    range_xattrs(ino, &lo, &hi);
     txn_get_part(t, KEY(key_inode(ino)), 0, INODE_SIZE);
+    range_xattrs(ino, &lo, &hi);
+    txn_scan(t, key_view(&lo), key_view(&hi), 1, true);
+    range_wakes(ino, &lo, &hi);
     txn_scan(t, key_view(&lo), key_view(&hi), 1, true);
 }
 
@@ -103,25 +94,25 @@ static int reap_unknown(struct keeper *k, const fs_ino *inos, unsigned n)
     for (unsigned i = 0; i < n; i++)
         look_at(&look, inos[i]);
     int rc = keeper_read(k, ino_shard(*inos), &look);
-    if (rc || look.reply.n_reads != 2 * n)
+    if (rc || look.reply.n_reads != 3 * n)
         return rc < 0 ? rc : -EIO;
     for (unsigned i = 0; i < n; i++) {
         struct inode inode;
-        const struct kv_result *r = &look.reply.reads[2 * i];
+        const struct kv_result *r = &look.reply.reads[3 * i];
         rc = r->version ? inode_decode(inos[i], r->value, &inode) : 0;
         if (rc)
             return rc;
         if (r->version && inode.nlink > 0)
             continue;
         const struct inode *there = r->version ? &inode : NULL;
-        later[i] = delete_rest(k, inos[i], there, r[1].n_pairs > 0) != 0;
+        later[i] = delete_rest(k, inos[i], there, r[1].n_pairs > 0, r[2].n_pairs > 0) != 0;
         if (!later[i] && there && there->quota) /* another mount may take it off the quota, too */
             txn_bytes_at(&t, KEY(key_inode(inos[i])), 0, r->value);
         if (!later[i])
             add_removal(&t, inos[i], there);
     }
     if (t.m.n_writes)
-        rc = run_removals(k->v, &t);
+        rc = volume_run(k->v, &t);
     volume_freed(k->v);
     for (unsigned i = 0; i < n && rc == 0; i++)
         if (!later[i])
@@ -136,8 +127,8 @@ static unsigned group_of(const struct keeper *k, fs_ino ino)
     return client_group(k->v->client, (uint16_t)ino_shard(ino));
 }
 
-/* Appends the deletion, provided that the inode is unchanged and has no extended attributes. False:
- * it is not cached, or too large. */
+/* Appends the deletion, provided that the inode is unchanged and has no extended attributes or wake
+ * keys. False: it is not cached, or too large. */
 static bool add_known(struct volume *v, struct txn *t, fs_ino ino)
 {
     struct inode n;
@@ -149,6 +140,8 @@ static bool add_known(struct volume *v, struct txn *t, fs_ino ino)
     inode_encode(&n, row);
     txn_bytes_at(t, KEY(key_inode(ino)), 0, bytes_of(row, INODE_SIZE));
     range_xattrs(ino, &lo, &hi);
+    txn_empty_range(t, key_view(&lo), key_view(&hi));
+    range_wakes(ino, &lo, &hi);
     txn_empty_range(t, key_view(&lo), key_view(&hi));
     add_removal(t, ino, &n);
     return true;
@@ -178,7 +171,7 @@ static bool reap_known(struct keeper *k, const fs_ino *inos, unsigned n)
     if (!group_answers(k, *inos))
         return false;
     unsigned before = volume_thread_patience(REAP_MS); /* a shard may have moved to another group */
-    int rc = run_removals(k->v, &t);
+    int rc = volume_run(k->v, &t);
     (void)volume_thread_patience(before);
     volume_freed(k->v);
     for (unsigned i = 0; i < n && rc == 0; i++)

@@ -176,7 +176,7 @@ TEST(removed_files_are_deleted_many_at_a_time)
     unsigned before = fake_written_behind(m.client);
     close_all(files);
     T_EVENTUALLY(fake_count_keys(k, 'O') == 0);
-    assert_in_range(fake_written_behind(m.client) - before, MANY_FILES / 32, MANY_FILES / 32 + 10);
+    assert_in_range(fake_written_behind(m.client) - before, MANY_FILES / 21, MANY_FILES / 21 + 10);
     assert_int_equal(fake_count_keys(k, 'I'), 1);
     mount_end(&m);
     fake_cluster_destroy(k);
