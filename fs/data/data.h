@@ -57,10 +57,10 @@ struct vnode {
     struct rollback rollback;
     struct quota_hold hold; /* for the growth that its buffers will cause */
     bool aside;             /* atomic: they count as laid aside; changed with the lock */
-    uint64_t appended;  /* the file's data version after the last append here; 0: there was none */
+    uint64_t appended; /* the file's data version after the last append here; 0: there was none */
     uint64_t own_version; /* the same, advanced by this mount's other changes that follow it */
-    uint64_t shared_ns; /* when it was seen that others change the file, too; 0: never */
-    uint64_t drops;     /* flushes ended: what was read before may miss what they dropped */
+    uint64_t shared_ns;   /* when it was seen that others change the file, too; 0: never */
+    uint64_t drops;       /* flushes ended: what was read before may miss what they dropped */
     _Atomic uint64_t flushed_ns; /* when the last successful vnode_flush took the buffer */
     uint64_t written_ns;         /* wall time of the last buffered write; */
     uint64_t touched_ns;         /* and of the last buffered touch */

@@ -161,8 +161,8 @@ static void free_near(struct txn *t, const struct inode *old, uint64_t size)
 
 /* What the transaction made of the inode: its state before, which the reply has, and our changes.
  */
-static int take_result(const struct txn *t, uint64_t counted,
-                       const struct setattr *s, struct inode *n)
+static int take_result(const struct txn *t, uint64_t counted, const struct setattr *s,
+                       struct inode *n)
 {
     struct inode now;
     int rc = t->reply.n_reads == 1 ? inode_decode(n->ino, t->reply.reads[0].value, &now) : -EIO;

@@ -15,10 +15,11 @@
 struct lock_waits {
     pthread_mutex_t lock;
     struct rng rng;
-    GHashTable *tickets;  /* a set: those of this mount's requests */
-    GHashTable *seen_due; /* another mount's ticket -> uint64_t: since when it was always found due */
-    GHashTable *live;     /* live_sessions; or NULL */
-    uint64_t live_ns;     /* when that came */
+    GHashTable *tickets; /* a set: those of this mount's requests */
+    GHashTable
+        *seen_due;    /* another mount's ticket -> uint64_t: since when it was always found due */
+    GHashTable *live; /* live_sessions; or NULL */
+    uint64_t live_ns; /* when that came */
 
     GArray *withdrawals; /* fs_ino, oldest first */
     pthread_cond_t wake;

@@ -399,8 +399,8 @@ TEST(all_waiters_of_a_dead_mount_are_struck_at_once)
 /* The first mount finds this waiter of the second in a row. */
 static bool is_struck(uint32_t ticket, bool due)
 {
-    struct waiters all = {
-        1, {{.want.session = volume_session(w.b.v), .ticket = ticket, .due = due}}};
+    struct waiters all = {1,
+                          {{.want.session = volume_session(w.b.v), .ticket = ticket, .due = due}}};
     waiting_strike(w.a.v, &all, volume_session(w.a.v));
     return all.n == 0;
 }
@@ -602,9 +602,12 @@ T_MAIN(T(a_waiter_is_due_unless_a_holder_or_an_earlier_due_waiter_conflicts),
        T(the_grant_brings_the_inode_that_the_last_holder_has_changed),
        T(no_delegation_is_taken_while_a_waiter_is_listed), T(below_level_9_no_waiter_is_listed),
        T(a_mount_that_has_not_heard_of_level_9_wakes_waiters),
-       T(a_mount_sends_its_log_before_it_asks_for_a_turn), T(it_gives_the_turn_up_if_a_later_change_holds_up_its_write), T(an_interrupted_lock_request_is_withdrawn),
+       T(a_mount_sends_its_log_before_it_asks_for_a_turn),
+       T(it_gives_the_turn_up_if_a_later_change_holds_up_its_write),
+       T(an_interrupted_lock_request_is_withdrawn),
        T(all_waiters_of_a_dead_mount_are_struck_at_once),
-       T(a_waiter_that_is_due_once_more_is_not_struck_at_once), T(a_dead_mount_that_has_filled_the_row_is_struck),
+       T(a_waiter_that_is_due_once_more_is_not_struck_at_once),
+       T(a_dead_mount_that_has_filled_the_row_is_struck),
        T(requests_with_a_short_timeout_get_the_lock_past_a_dead_waiter),
        T(a_restarted_mount_removes_its_old_records_without_waiting),
        T(a_waiter_that_was_struck_lists_itself_again),
