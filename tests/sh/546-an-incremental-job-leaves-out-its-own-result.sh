@@ -15,13 +15,18 @@ maps_each_once() { # LINE...
     rm -rf mnt/in/b.jpg mnt/in/small mnt/jobs/j
     keep 'each: file' 'map: cp "$1" "$2"' "$@"
     echo new >mnt/in/b.jpg && wait_for 30 has new || fail "no update: $(cat mnt/jobs/j/error)"
+    skipped=$(sed -n 's/^skipped.*\(directories [0-9]*\).*/\1/p' mnt/jobs/j/status)
     echo kill >mnt/jobs/j/ctl && cat mnt/jobs/j/wait >/dev/null
     same "$(find mnt/in/small -name '*.jpg' | wc -l)" 2 "results with $*"
 }
 
 say "neither the output nor the job's directory is read, by any path"
 maps_each_once 'input: /**/*.jpg' 'output: /in/small'
+same "$skipped" "directories 1" "skipped input, which is only the link"
 maps_each_once 'input: /in/**' 'output: /alias/small' 'snapshot: yes'
+echo c >mnt/in/c
+maps_each_once 'input: /in /in/sub' 'output: /in/small'
+same "$skipped" "" "skipped input"
 
 say "submission and raftfs-run do not check the columns of an earlier result"
 mkdir mnt/t && printf 'k,n\nx,1\n' >mnt/t/a

@@ -56,3 +56,28 @@ chmod 700 mnt/result
 ! echo resume 2>/dev/null >mnt/jobs/open/ctl && grep -q 'chmod go=' mnt/jobs/last-error || fail "it is not refused"
 chmod go= mnt/jobs/open
 resume open
+
+say "a script that is named through a mount point must not have changed"
+for command in "$T/mnt/s.sh" "sh $T/mnt/s.sh \$1" "true;sh -c 'sh \"/elsewhere/s.sh\"' || true"; do
+    printf '#!/bin/sh\necho v1\n' >mnt/s.sh && chmod +x mnt/s.sh
+    skip_7 script "true || $command" 'input: /list.gz'
+    sed -i s/v1/v2/ mnt/s.sh
+    ! echo resume 2>/dev/null >mnt/jobs/script/ctl && grep -q '/s.sh has changed' mnt/jobs/last-error || fail "not refused: $command"
+done
+
+say "an unchanged script and a log are no obstacle"
+skip_7 script "true || $T/mnt/s.sh 2>> $T/mnt/log" 'input: /list.gz'
+echo line >>mnt/log
+resume script
+! echo resume 2>/dev/null >mnt/jobs/script/ctl && grep -q 'mode: keep' mnt/jobs/last-error || fail "no advice for new input"
+
+say "the error counts the runs of an item, and its command can be pasted"
+mkdir mnt/parts && echo a >mnt/parts/part-00000 && touch bad-part
+printf '%s\n' 'input: /parts' 'each: file' "map: [ ! -e $T/bad-part ] && tee \$2 <\$1" >part.job
+cp part.job mnt/jobs && grep -q ^failed mnt/jobs/part/wait || fail "it has not failed"
+grep -q 'the last of 4 runs' mnt/jobs/part/error || fail "$(cat mnt/jobs/part/error)"
+rm bad-part
+(cd mnt && sh -c "$(sed -n 's/^To go on.*: //p' jobs/part/error)") || fail "$(cat mnt/jobs/part/error)"
+
+say "an item's file has the name of a part"
+grep -q ^failed mnt/jobs/part/wait && grep -q 'has the name of a part' mnt/jobs/part/error || fail "$(cat mnt/jobs/part/error)"

@@ -68,7 +68,7 @@ TEST(a_failed_task_keeps_the_items_before_the_failure)
     g_autoptr(GString) all = batch_numbers(BATCH_ITEMS);
     batch_files(&b, BATCH_ITEMS);
     run_with_bad_item(&b, FILES "mode: local\n", "failed");
-    assert_true(batch_says(&b, "error", "echo resume >/jobs/x/ctl"));
+    assert_true(batch_says(&b, "error", "echo resume >jobs/x/ctl"));
     batch_resume(&b, "done");
     assert_string_equal(batch_runs(&b), all->str + strlen("100\n"));
     batch_expect_output(&b, all->str);
