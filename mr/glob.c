@@ -342,8 +342,10 @@ static int add_entry(struct walk *w, const struct place *p)
 {
     if (S_ISREG(p->at.attr.mode))
         return add_file(w, p->path, &p->at);
+    if (is_left_out(w, p))
+        return 0;
     skip(w, g_strdup(p->path), S_ISDIR(p->at.attr.mode) ? GLOB_SKIP_DIRECTORY : GLOB_SKIP_SPECIAL);
-    if (S_ISDIR(p->at.attr.mode) && !w->deeper && !strstr(w->pattern, "**") && !is_left_out(w, p))
+    if (S_ISDIR(p->at.attr.mode) && !w->deeper && !strstr(w->pattern, "**"))
         w->deeper = g_strdup(p->path);
     return 0;
 }
@@ -369,7 +371,7 @@ static void pass_link(struct walk *w, struct place *p)
 {
     if (volume_locate(w->v, w->who, p->path, false, &p->at) < 0)
         skip(w, g_strdup(p->path), GLOB_SKIP_LINK);
-    else if (S_ISDIR(p->at.attr.mode))
+    else if (S_ISDIR(p->at.attr.mode) && !is_left_out(w, p))
         skip(w, g_strdup(p->path), GLOB_SKIP_DIRECTORY);
 }
 
@@ -439,7 +441,6 @@ static int look_into(struct walk *w, const struct place *dir)
 {
     int rc = 0;
     if (is_left_out(w, dir)) {
-        skip(w, g_strdup(dir->path), GLOB_SKIP_DIRECTORY);
         w->skipped_own = true;
         return 0;
     }

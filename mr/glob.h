@@ -52,7 +52,7 @@ struct glob_request {
     bool inexact;    /* for input_listing.h: files that keep moving are no error */
     const char *output; /* of the job; or NULL */
     fs_ino job_dir;     /* or 0 */
-    bool skips_own;     /* these two directories are left out, as GLOB_SKIP_DIRECTORY */
+    bool skips_own;     /* these two directories are left out, and not counted */
 };
 
 /* A live directory that was listed, or a path that was looked up; for input_listing.h. */
