@@ -75,11 +75,51 @@ int side_inputs_find(struct volume *v, const struct volume_caller *who, const GP
     return 0;
 }
 
+/* Finds the longest ending of the path that names a file. 0, -ENOENT, or an error of the cluster. */
+static int resolve_ending(struct volume *v, const struct volume_caller *who, const char *path,
+                          const char **ret, struct volume_location *ret_at)
+{
+    for (const char *p = path; p; p = strchr(p + 1, '/')) {
+        int no = resolve_file(v, who, p, ret_at);
+        if (no == 0)
+            *ret = p;
+        if (!is_path_error(no))
+            return no;
+    }
+    return -ENOENT;
+}
+
+static bool is_listed(const GPtrArray *files, const char *path)
+{
+    for (guint i = 0; i < files->len; i++)
+        if (strcmp(((const struct spec_file *)files->pdata[i])->path, path) == 0)
+            return true;
+    return false;
+}
+
+/* The ctime also shows a file that was moved here, or copied with its old mtime. */
+int side_inputs_find_unpinned_change(struct volume *v, const struct volume_caller *who,
+                                     const struct spec *spec, uint64_t since_ns, struct arena *a,
+                                     const char **ret)
+{
+    g_autoptr(GPtrArray) paths = spec_command_paths(spec->map.text);
+    for (guint i = 0; i < paths->len; i++) {
+        struct volume_location at = {0};
+        const char *path = NULL;
+        int no = resolve_ending(v, who, paths->pdata[i], &path, &at);
+        if (no < 0 && no != -ENOENT)
+            return err_from_errno(-no);
+        if (no == 0 && at.attr.ctime_ns > since_ns && !is_listed(spec->files, path)) {
+            *ret = arena_strdup(a, path);
+            return 1;
+        }
+    }
+    return 0;
+}
+
 const char *side_input_path(struct volume *v, const struct volume_caller *who, const char *path)
 {
     struct volume_location at;
-    for (const char *p = path; p; p = strchr(p + 1, '/'))
-        if (resolve_file(v, who, p, &at) == 0)
-            return p;
-    return NULL;
+    const char *ending = NULL;
+    return resolve_ending(v, who, path, &ending, &at) == 0 ? ending : NULL;
 }

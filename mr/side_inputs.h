@@ -22,6 +22,13 @@ NODISCARD int side_inputs_find(struct volume *v, const struct volume_caller *who
                                const GPtrArray *files, struct arena *a, struct split_record **ret,
                                struct errmsg *msg);
 
+/* Commands can also reach files through a mount on their node, and those are not pinned. This looks for one that the
+ * map names and that has changed after `since_ns`. Each node may have its own mount point, so a path means its longest
+ * ending that is a file here. 1: *ret is that ending, in the arena. Otherwise 0 or an error of the volume. */
+NODISCARD int side_inputs_find_unpinned_change(struct volume *v, const struct volume_caller *who,
+                                               const struct spec *spec, uint64_t since_ns,
+                                               struct arena *a, const char **ret);
+
 /* The path in the volume that the user probably meant: `path` itself, or `path` without a
  * leading mount point, as in /mnt/kv/a/m.py. Points into `path`. NULL if `who` can read no such
  * file. */

@@ -24,8 +24,11 @@ static int check_state(struct submit *s, const struct job_record *j, const struc
     if (!job_ended(j->state) && (j->state != JOB_QUEUED || !j->ended_ns))
         return errmsg_set(&s->msg, -ERR_BUSY, "the job is running");
     if (!resume_has_work(&s->st, j))
-        return errmsg_set(&s->msg, -ERR_CONFIG,
-                          "all its items are finished (submit it again to repeat them)");
+        return errmsg_set(&s->msg, -ERR_CONFIG, "all its items are finished (%s)",
+                          spec->incremental
+                              ? "submit it again to repeat them"
+                              : "submit it again to run all input; with mode: keep, a job "
+                                "goes on to run only new and changed items");
     return 0;
 }
 
@@ -47,6 +50,13 @@ static int check_saved_work(struct submit *s, const struct job_record *j)
         "its saved work was removed, or it has ended under an earlier release (submit it again)");
 }
 
+static int refuse_changed(struct submit *s, struct bytes path)
+{
+    return errmsg_set(&s->msg, -ERR_CONFIG,
+                      "%.*s has changed (submit the job again, to run all items with it)",
+                      (int)path.n, (const char *)path.p);
+}
+
 /* Paths of the command that the job could not read are left to the coordinator, which has the job's rights. */
 static int check_side_inputs(struct submit *s, const struct job_record *j, const struct spec *spec)
 {
@@ -64,10 +74,20 @@ static int check_side_inputs(struct submit *s, const struct job_record *j, const
     for (uint32_t i = 0; rc == 0 && i < MIN(n, spec->files->len); i++)
         if (pinned[i].ino && (!split_same_file(&pinned[i], &now[i]) ||
                               pinned[i].data_version != now[i].data_version))
-            return errmsg_set(&s->msg, -ERR_CONFIG,
-                              "%.*s has changed (submit the job again, to run all items with it)",
-                              (int)now[i].path.n, (const char *)now[i].path.p);
+            return refuse_changed(s, now[i].path);
     return rc;
+}
+
+/* Without a work directory no item has run. */
+static int check_mounted_files(struct submit *s, const struct job_record *j,
+                               const struct spec *spec)
+{
+    const char *path = NULL;
+    if (!j->work_dir)
+        return 0;
+    int rc =
+        side_inputs_find_unpinned_change(s->o->v, s->who, spec, j->submitted_ns, &s->arena, &path);
+    return rc > 0 ? refuse_changed(s, bytes_str(path)) : rc;
 }
 
 /* Whether a job is private was decided at its submission, and its files were made accordingly. */
@@ -81,7 +101,7 @@ static int check_privacy(struct submit *s, const struct job_record *j, const str
         return exposed < 0 ? err_from_errno(-exposed) : 0;
     return errmsg_set(
         &s->msg, -ERR_CONFIG,
-        "output: %s is closed to users who can read the job's directory (chmod go= /jobs/%s)",
+        "output: %s is closed to users who can read the job's directory (chmod go= jobs/%s)",
         to->path, s->file);
 }
 
@@ -107,6 +127,8 @@ static int check_job(struct submit *s, const struct job_record *j)
         rc = check_saved_work(s, j);
     if (rc == 0)
         rc = check_side_inputs(s, j, spec);
+    if (rc == 0)
+        rc = check_mounted_files(s, j, spec);
     return rc == 0 && spec->output && job_ended(j->state) ? check_output(s, j, spec) : rc;
 }
 

@@ -223,6 +223,9 @@ GPtrArray *spec_files_create(void);
 /* Adds the paths among the words of a command that begins with a path: `/a/m.py -x /b/stop` has
  * two. Other commands have none, as a path in them may be anything, such as a pattern of grep. */
 void spec_add_command_files(GPtrArray *files, const char *command);
+/* The absolute paths that any command spells out, as in `sh /a/m.sh --table=/b/t`, except where it redirects its
+ * output. Of char *; g_ptr_array_unref. */
+GPtrArray *spec_command_paths(const char *command);
 /* Adds the library of a command, if it has one. NULL, or what is wrong; g_free. */
 char *spec_add_library(GPtrArray *files, const struct spec_command *c);
 /* The same command with a dot before those of its words that are in `paths` (of char *). NULL: the

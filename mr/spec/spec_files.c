@@ -141,6 +141,40 @@ void spec_add_command_files(GPtrArray *files, const char *command)
     }
 }
 
+/* A quoted word may itself be a command, as after `sh -c`; those are followed `levels` deep. */
+static void add_paths(GPtrArray *paths, const char *s, unsigned levels)
+{
+    bool is_output = false;
+    while (*s) {
+        if (*s == '#' && !*(s += strcspn(s, "\n"))) /* A comment may have an odd quote. */
+            break;
+        const size_t n = word_length(s);
+        if (!n) {
+            is_output = *s == '>' || (is_output && strchr(" \t", *s));
+            s++;
+            continue;
+        }
+        g_autofree char *quoted = g_strndup(s, n);
+        g_autofree char *word = is_output ? NULL : g_shell_unquote(quoted, NULL);
+        s += n;
+        is_output = false;
+        if (!word)
+            continue;
+        const char *value = strstr(word, "=/");
+        if (*word == '/' || value)
+            g_ptr_array_add(paths, g_strdup(*word == '/' ? word : value + 1));
+        if (levels && word[word_length(word)])
+            add_paths(paths, word, levels - 1);
+    }
+}
+
+GPtrArray *spec_command_paths(const char *command)
+{
+    GPtrArray *paths = g_ptr_array_new_with_free_func(g_free);
+    add_paths(paths, command, 2);
+    return paths;
+}
+
 static bool is_in(const GPtrArray *paths, const char *s, size_t n)
 {
     for (guint i = 0; i < paths->len; i++)
