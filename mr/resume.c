@@ -18,7 +18,9 @@ void resume_advise(const struct state *st, struct arena *a, struct bytes name, s
 {
     if (resume_has_work(st, j))
         j->error = bytes_str(arena_printf(
-            a, "%.*sTo go on without repeating the finished items: echo resume >/jobs/%.*s/ctl\n",
+            a,
+            "%.*sTo go on without repeating the finished items, run at the top of the mount: "
+            "echo resume >jobs/%.*s/ctl\n",
             (int)j->error.n, (const char *)j->error.p, (int)name.n, (const char *)name.p));
 }
 

@@ -168,24 +168,33 @@ int result_each_extra(const struct result_difference *d, result_files_fn *fn, vo
 struct clash {
     const struct result_difference *d;
     const struct result_file *file;
-    bool with_part;
+    bool among_parts; /* `file` is being compared with the parts */
+    bool is_part;     /* it is one of them */
 };
 
 static int report_clash(void *clash, const struct result_file *files, size_t n)
 {
-    const struct clash *x = clash;
+    struct clash *x = clash;
     for (size_t i = 0; i < n; i++) {
+        x->is_part |= x->among_parts && files[i].ino == x->file->ino;
         const bool shorter = strlen(files[i].path) <= strlen(x->file->path);
         const struct result_file *f = shorter ? &files[i] : x->file,
                                  *g = shorter ? x->file : &files[i];
         const char next = g->path[strlen(f->path)];
         if (f->ino == g->ino || !g_str_has_prefix(g->path, f->path) || (next && next != '/'))
             continue;
+        if (x->d->j->spec->each && (x->among_parts || x->is_part)) {
+            x->d->j->defect = arena_printf(&x->d->c->arena,
+                                           "MR_OUT/%s has the name of a part, which holds what "
+                                           "commands print (add a suffix to $2, or print nothing)",
+                                           f->path);
+            return -EBADMSG;
+        }
         const char *advice =
-            !x->d->j->spec->each ? "use unique names, for example with $MR_TASK in them"
-            : x->with_part ? "what commands print goes to a file of that name; add a suffix to $2"
-                           : "two items have the same output; write one pattern for their common "
-                             "directory, or keep the suffix";
+            !x->d->j->spec->each
+                ? "use unique names, for example with $MR_TASK in them"
+                : "two items have the same output; write one pattern for their common "
+                  "directory, or keep the suffix";
         x->d->j->defect =
             arena_printf(&x->d->c->arena, "MR_OUT/%s was written by %c-%05u and by %c-%05u (%s)",
                          f->path, (char)f->kind, f->task, (char)g->kind, g->task, advice);
@@ -196,8 +205,10 @@ static int report_clash(void *clash, const struct result_file *files, size_t n)
 
 int result_find_clash(const struct result_difference *d, const struct result_file *f)
 {
-    int no = result_each_part(d, report_clash, &(struct clash){d, f, true});
+    struct clash x = {d, f, .among_parts = true};
+    int no = result_each_part(d, report_clash, &x);
+    x.among_parts = false;
     if (no == 0)
-        no = result_each_extra(d, report_clash, &(struct clash){d, f});
+        no = result_each_extra(d, report_clash, &x);
     return no ? no : -ESTALE;
 }

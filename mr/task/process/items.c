@@ -200,14 +200,16 @@ static int check_item(struct task *t, const struct item *item)
     return 0;
 }
 
-/* The task's msg, and which item it is about; g_free. */
-static char *describe_failure(const struct task *t, const struct item *item)
+/* The task's msg, which item it is about, and how often this attempt has run it, if known; g_free. */
+static char *describe_failure(const struct task *t, const struct item *item, uint32_t runs)
 {
     GString *s = g_string_new(t->msg.text);
     g_string_append(s, item->file ? " at " : " at the line \"");
     escape_line(s, bytes_of(item->line.p, MIN(item->line.n, SHOWN_MAX)));
     g_string_append(s, item->file ? "" : "\" of ");
     escape_line(s, bytes_str(item->path));
+    if (runs > 1)
+        g_string_append_printf(s, ", the last of %" PRIu32 " runs on this node", runs);
     return g_string_free(s, FALSE);
 }
 
@@ -231,7 +233,7 @@ static int give_up(struct items *x, const struct item *item, struct journal_entr
                    bool hopeless)
 {
     struct task *t = x->t;
-    g_autofree char *text = describe_failure(t, item);
+    g_autofree char *text = describe_failure(t, item, t->spec->skip_bad ? 0 : entry.runs);
     if (!t->spec->skip_bad) {
         entry.runs = 0; /* Each attempt has all tries. */
         item_journal_add(&x->journal, &entry);
