@@ -197,6 +197,13 @@ NODISCARD int append_claimed(struct vnode *vn, const struct buffer *b);
  * of it. No old contents are saved. session: the one under which the caller found no error due. */
 NODISCARD int vnode_write_through(struct vnode *vn, uint64_t session, const void *p, size_t n,
                                   uint64_t off, bool plain);
+/* With vnode.lock held, before the calling thread adds data to vnode.dirty. */
+void vnode_note_writer(struct vnode *vn);
+
+/* --- flush_txn.c --- */
+/* Store b, which is vnode.flushing; the caller has the flush slot. The second is for a buffer that completes the file. */
+NODISCARD int flush_buffer(struct vnode *vn, const struct buffer *b);
+NODISCARD int flush_last_buffer(struct vnode *vn, const struct buffer *b);
 /* Whether a write spans blocks, and may be one transaction if it is flushed alone. */
 bool write_is_indivisible(uint64_t off, size_t n);
 /* Whether b is certain to be one transaction, even with such a range added. */
@@ -206,9 +213,6 @@ uint64_t hi_step(uint64_t end);
 /* Before blocks are written up to `end`. It increments the data version, too: a mount that knows the file's size
  * and version knows its `hi`. 0, and *n is updated; 1: the file has changed; or an errno. */
 NODISCARD int raise_hi(struct vnode *vn, struct inode *n, uint64_t end);
-
-/* With vnode.lock held, before the calling thread adds data to vnode.dirty. */
-void vnode_note_writer(struct vnode *vn);
 
 /* --- flusher.c --- */
 /* For a writer that finds the buffer full: true if a flusher is about to empty it, or just has. */

@@ -14,7 +14,7 @@ static bool is_full(struct vnode *vn, size_t n)
     pthread_mutex_lock(&vn->lock);
     uint64_t limit = vn->rollback.state == ROLLBACK_DEFERRED ? deferred_bytes_max(vn->v)
                                                              : vn->v->data->buffer_inode_max;
-    /* The flush of a growing file holds two buffers (flush.c), so three share the memory of two. */
+    /* The flush of a growing file holds two buffers (flush_txn.c), so three share the memory of two. */
     if (vn->streams && vn->last.size > 0 && buffer_end(&vn->flushing) > vn->last.size)
         limit -= limit / 3;
     bool full = vn->dirty.bytes > 0 &&
