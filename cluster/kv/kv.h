@@ -138,6 +138,8 @@ struct kv_sink {
  * -ERR_CORRUPT, -ERR_IO; -ERR_WRONG_CLUSTER: the state of another gid or number of shards. */
 NODISCARD int kv_open(struct store *store, uint32_t gid, uint16_t shards, struct kv **ret,
                       struct errmsg *msg);
+/* One that has applied nothing and is detached (kv_detach), in place of a state that cannot be read. */
+struct kv *kv_open_blank(uint32_t gid, uint16_t shards);
 void kv_close(struct kv *kv);
 /* As of the last entry, which the store may not have yet. */
 void kv_applied(const struct kv *kv, uint64_t *ret_index, uint64_t *ret_term, uint64_t *ret_time);

@@ -300,6 +300,13 @@ int kv_open(struct store *store, uint32_t gid, uint16_t shards, struct kv **ret,
     return 0;
 }
 
+struct kv *kv_open_blank(uint32_t gid, uint16_t shards)
+{
+    struct kv *kv = kv_alloc(NULL, gid, shards);
+    kv_detach(kv);
+    return kv;
+}
+
 static void drop_kept(struct kv *kv)
 {
     for (unsigned i = 0; i < KV_KEPT_MAX; i++) {

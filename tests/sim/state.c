@@ -328,6 +328,8 @@ static int maker_open(struct store_maker *m, const char *dir, struct store **ret
 static int maker_destroy(struct store_maker *m, const char *dir)
 {
     struct store_maker *real = owner_of(m)->mem_stores;
+    if (strcmp(dir, "/d/groups/0") == 0)
+        owner_of(m)->state_bad = false;
     rot_store_gone(owner_of(m), dir);
     tables_store_gone(owner_of(m), dir);
     return real->destroy(real, dir);
@@ -336,8 +338,8 @@ static int maker_destroy(struct store_maker *m, const char *dir)
 static int maker_replace(struct store_maker *m, const char *from, const char *to)
 {
     struct sim_node *sn = owner_of(m);
-    /* Put aside: what is opened next is another one. */
-    if (strcmp(from, "/d/groups/0") == 0)
+    /* What is opened next is another one. */
+    if (strcmp(from, "/d/groups/0") == 0 || strcmp(to, "/d/groups/0") == 0)
         sn->state_bad = false;
     rot_store_gone(sn, from);
     rot_store_gone(sn, to);

@@ -91,7 +91,8 @@ static int damage_refuse(const struct group *g, const char *what, struct errmsg 
 {
     return errmsg_set(msg, -ERR_CORRUPT,
                       "replica of group %u in %s is damaged: %s; it is the only replica, so it "
-                      "cannot be repaired: restore a backup into a new cluster",
+                      "cannot be repaired: unless the disk has errors that pass, restore a backup "
+                      "into a new cluster",
                       g->gid, g->node->config.data_dir, what);
 }
 
@@ -201,35 +202,29 @@ int damage_put_aside(const struct group *g)
     return err == -ERR_NOT_FOUND ? 0 : err;
 }
 
-void damage_log_put_aside(const struct group *g, const char *why)
+int damage_unopened(struct group *g, const char *why, struct errmsg *msg)
 {
-    node_log(g->node, LOG_ERROR,
-             "damaged gid=%u: the state store is not readable (%s); it is put aside as %s.damaged, "
-             "and filled again from the log, or else from the other members",
-             g->gid, why, g->dir);
-}
-
-int damage_drop_store(struct group *g, struct errmsg *msg)
-{
-    const struct errmsg what = *msg;
+    g_autofree char *what = g_strdup_printf("the state store is not readable (%s)", why);
     if (damage_is_alone(g))
-        return damage_refuse(g, what.text, msg);
-    int err = damage_put_aside(g);
-    if (err < 0)
-        return errmsg_set(msg, err, "put %s aside: %s", g->dir, err_text(err));
-    damage_log_put_aside(g, what.text);
-    g->store_dropped = true;
-    return group_open_state(g, msg);
+        return damage_refuse(g, what, msg);
+    g->kv = kv_open_blank(g->gid, g->node->config.shards);
+    g->store_unopened = true;
+    replica_mark_store(g, CONDITION_ABSENT);
+    node_log(g->node, LOG_ERROR,
+             "damaged gid=%u: %s; it is kept and tried again, until the log or another member "
+             "replaces it",
+             g->gid, what);
+    return 0;
 }
 
 /* The log is whole, but entries before its start are in no store. */
 static int judge_store(struct group *g, const struct wal_group *w, struct errmsg *msg)
 {
-    if (!w || g->applied >= w->start_index)
+    if (!w || g->store_unopened || g->applied >= w->start_index)
         return 0;
     g_autofree char *what = g_strdup_printf(
-        "its state store is %s, and its log begins at entry %" G_GUINT64_FORMAT,
-        g->store_dropped ? "damaged" : "older than the start of its log", w->start_index + 1);
+        "its state store is older than the start of its log, which begins at entry %" G_GUINT64_FORMAT,
+        w->start_index + 1);
     if (damage_is_alone(g))
         return damage_refuse(g, what, msg);
     replica_mark_store(g, CONDITION_ABSENT);

@@ -7,8 +7,8 @@
  *       -> the replica is suspect. It keeps what it has applied, for that is committed, drops its
  *          log, and starts with a mark in the log that outlives crashes (wal_suspect)
  *   the store cannot be opened
- *       -> the store is put aside (`<dir>.damaged`) and begins empty. A log that reaches back to
- *          its first entry fills it again
+ *       -> it stays in its place, for the error may pass. The replica halts without a state, and
+ *          tries the store again until it is replaced (refill.h)
  *   the store does not reach the start of the log
  *       -> the replica has forgotten no promise, so it keeps log and vote, and a suspect's mark if
  *          it has one. But it does not know the members, so it halts until it is refilled (refill.h)
@@ -61,13 +61,12 @@ void damage_forget(struct group *g);
 /* The store was just opened: is it known or noted as damaged? */
 void damage_recall(struct group *g, bool known);
 
-/* The store cannot be opened, as msg says. Puts it aside and opens an empty one. -ERR_CORRUPT with
- * text: refused. */
-NODISCARD int damage_drop_store(struct group *g, struct errmsg *msg);
-/* (job) Renames the closed store to `<dir>.damaged`, durably. */
+/* The store did not open: gives the replica a blank state machine and no store. `why` may lie in msg.
+ * -ERR_CORRUPT with text: refused. */
+NODISCARD int damage_unopened(struct group *g, const char *why, struct errmsg *msg);
+/* (job) Renames the closed store to `<dir>.damaged`, durably. No node opens it again. */
 NODISCARD int damage_put_aside(const struct group *g);
 char *damage_aside_dir(const struct group *g); /* that name; the caller frees it */
-void damage_log_put_aside(const struct group *g, const char *why); /* it did not open */
 /* Is there no other node that could repair the replica, as far as is known? */
 bool damage_is_alone(const struct group *g);
 

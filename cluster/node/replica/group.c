@@ -55,14 +55,22 @@ void group_take_state(struct group *g, struct store *store, struct kv *kv)
     clocks_saw(g->node, kv_date(kv));
 }
 
-int group_open_state(struct group *g, struct errmsg *msg)
+static int open_state(struct group *g, const struct group_origin *origin, struct errmsg *msg)
 {
-    struct store *store;
-    struct kv *kv;
-    int err = group_open_store(g, g->dir, &store, &kv, msg);
-    if (err == 0)
-        group_take_state(g, store, kv);
-    return err;
+    struct store *store = origin->store;
+    struct kv *kv = origin->kv;
+    if (origin->unopened)
+        return damage_unopened(g, origin->unopened, msg);
+    int err = store ? 0 : group_open_store(g, g->dir, &store, &kv, msg);
+    if (err == -ERR_CORRUPT)
+        return damage_unopened(g, msg->text, msg);
+    if (err < 0)
+        return err;
+    group_take_state(g, store, kv);
+    damage_recall(g, origin->damaged);
+    if (g->applied == 0)
+        move_verify_done(g);
+    return 0;
 }
 
 struct store *group_detach_store(struct group *g)
@@ -220,19 +228,9 @@ int group_open(struct node *n, uint32_t gid, const struct wal_group *w,
     g->sends = g_ptr_array_new();
     cold_apply_init(g);
     PARTS_CALL(g, create);
-    int err = 0;
-    if (origin && origin->store)
-        group_take_state(g, origin->store, origin->kv);
-    else
-        err = group_open_state(g, msg);
-    if (err == -ERR_CORRUPT)
-        err = damage_drop_store(g, msg);
-    if (err < 0)
-        goto fail;
-    damage_recall(g, origin && origin->damaged);
-    if (g->applied == 0)
-        move_verify_done(g);
-    err = restore_core(g, w, msg);
+    int err = open_state(g, origin ? origin : &(struct group_origin){0}, msg);
+    if (err == 0)
+        err = restore_core(g, w, msg);
     if (err == 0)
         err = membership_load(g, msg);
     if (err < 0)
@@ -242,7 +240,7 @@ int group_open(struct node *n, uint32_t gid, const struct wal_group *w,
     snapshots_restart(g);
     struct raft_status s;
     raft_get_status(g->raft, &s);
-    if (!s.suspect && !g->store_dropped && !group_is_damaged(g))
+    if (!s.suspect && !group_is_damaged(g))
         damage_clean_later(g);
     node_log(n, LOG_INFO,
              "open gid=%u term=%" G_GUINT64_FORMAT " applied=%" G_GUINT64_FORMAT " log_entries=%zu",

@@ -127,7 +127,7 @@ struct group {
     GQueue large_entries; /* write_once.c; by index */
     raft_index refused; /* the last entry that the store had no room for; 0: none */
 
-    bool store_dropped; /* by this start, because it was damaged */
+    bool store_unopened; /* its files are in place, but did not open; `store` is NULL (damage.h) */
     enum replica_phase phase;
     enum store_condition condition;
     raft_index log_start;    /* of a halted one: its log on disk must hold all after this entry */
@@ -210,6 +210,7 @@ struct group_origin {
     struct store *store; /* open already, and taken over; or NULL */
     struct kv *kv;
     bool damaged;
+    const char *unopened; /* why the store did not open just now; or NULL */
 };
 
 /* w NULL: the log does not know the group (a new node). origin NULL: it follows no other replica.
@@ -277,7 +278,6 @@ NODISCARD int group_open_store(const struct group *g, const char *dir, struct st
                                struct kv **ret_kv, struct errmsg *msg);
 /* Gives g, which has none, this store and state machine; g->applied follows. */
 void group_take_state(struct group *g, struct store *store, struct kv *kv);
-NODISCARD int group_open_state(struct group *g, struct errmsg *msg); /* does both */
 void group_close_state(struct group *g);
 /* Takes the store away, to be closed. What the state machine has in memory can still be read. */
 struct store *group_detach_store(struct group *g);

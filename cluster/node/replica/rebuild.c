@@ -17,8 +17,9 @@ struct rebuild {
     struct store *store; /* the old one until the job has closed it, then the new one, or NULL */
     struct kv *kv;       /* of the new one */
     int err;             /* of the exchange */
-    bool is_alone, verifies;
-    struct errmsg unreadable; /* why the job has put the store aside; empty: it has not */
+    bool verifies;
+    int open_err; /* of the new store */
+    struct errmsg open_msg;
 };
 
 /* --- the log ---------------------------------------------------------------------------------- */
@@ -121,22 +122,11 @@ static int exchange(const struct rebuild *r)
         err = stores->destroy(stores, g->dir);
         break;
     case REBUILD_SUSPECT: /* an empty store must not take the place of one that was put aside */
-        err = g->applied > 0 ? damage_put_aside(g) : stores->destroy(stores, g->dir);
+        err = g->applied > 0 || g->store_unopened ? damage_put_aside(g)
+                                                  : stores->destroy(stores, g->dir);
         break;
     }
     return err;
-}
-
-/* After a failure group_open tries again, and judges the error. That runs on the event loop, so a
- * store that does not open is put aside here. */
-static void open_store(struct rebuild *r)
-{
-    const struct group *g = r->group;
-    struct errmsg msg = {""};
-    if (group_open_store(g, g->dir, &r->store, &r->kv, &msg) != -ERR_CORRUPT || r->is_alone)
-        return;
-    r->unreadable = msg;
-    r->err = damage_put_aside(g);
 }
 
 static void exchange_work(struct store_job *j)
@@ -147,7 +137,7 @@ static void exchange_work(struct store_job *j)
         old->ops->close(old);
     r->err = exchange(r);
     if (r->err == 0)
-        open_store(r);
+        r->open_err = group_open_store(r->group, r->group->dir, &r->store, &r->kv, &r->open_msg);
 }
 
 static void exchange_done(struct store_job *j)
@@ -158,7 +148,6 @@ static void exchange_done(struct store_job *j)
 static void exchange_begin(struct rebuild *r)
 {
     struct store_maker *stores = r->group->node->env.stores;
-    r->is_alone = damage_is_alone(r->group);
     r->store = group_detach_store(r->group);
     r->step = REBUILD_EXCHANGES;
     r->job = (struct store_job){.work = exchange_work, .done = exchange_done};
@@ -178,8 +167,6 @@ static void tell(const struct rebuild *r)
     };
     node_log(g->node, r->with == REBUILD_RECEIVED ? LOG_INFO : LOG_WARN,
              "rebuild gid=%u: the replica begins anew with %s", g->gid, texts[r->with]);
-    if (r->unreadable.text[0])
-        damage_log_put_aside(g, r->unreadable.text);
 }
 
 static void replace_replica(struct rebuild *r)
@@ -202,7 +189,13 @@ static void replace_replica(struct rebuild *r)
         wal_hard(n->wal, w.gid, w.term, w.vote); /* so that the ticket below has a record */
     }
     group_fail_requests(old, -ERR_NOT_LEADER);
-    const struct group_origin origin = {TAKE(r->store), TAKE(r->kv), group_is_damaged(old)};
+    /* After an error of another kind group_open tries again, and judges it. */
+    const struct group_origin origin = {
+        .store = TAKE(r->store),
+        .kv = TAKE(r->kv),
+        .damaged = group_is_damaged(old) && !old->store_unopened,
+        .unopened = r->open_err == -ERR_CORRUPT ? r->open_msg.text : NULL,
+    };
     int err = group_open(n, w.gid, &w, &origin, &g, &msg);
     g_free(w.entries);
     if (err == -ERR_REMOVED || err == -ERR_WRONG_CLUSTER) {

@@ -227,7 +227,7 @@ void refill_lacks_room(struct group *g, uint64_t missing)
     lose_sender(g, verified);
     if (!verified || damage_is_alone(g))
         return;
-    if (g->applied > 0 && own >= missing)
+    if (g->store_unopened || (g->applied > 0 && own >= missing))
         rebuild_begin(g, REBUILD_EMPTY, 0);
     else
         damage_clean_later(g);
@@ -393,7 +393,8 @@ void refill_tick(struct group *g)
     }
     if (may_choose(g))
         look_for_a_way(g);
-    if (group_is_halted(g) && !group_is_stateless(g) && !g->rebuild && r->sender == RAFT_NONE)
+    const bool has_own = g->store_unopened || !group_is_stateless(g);
+    if (group_is_halted(g) && has_own && !g->rebuild && r->sender == RAFT_NONE)
         reopen_if_due(g);
     if (!group_is_paused(g) && !g->starting) {
         hand_over(g);

@@ -29,7 +29,7 @@
  * the group's leader or only other voter is one, the replica becomes a suspect for it to fill.
  *
  * While nobody offers, the replica verifies its store from time to time. The error may have passed, or
- * the data may have been deleted.
+ * the data may have been deleted. For the same reason, one that has halted opens its store again.
  */
 #pragma once
 

@@ -72,6 +72,8 @@ const char *replica_broken_invariant(const struct group *g)
         return "its phase needs an open store, but it has none";
     if (group_is_stateless(g) && !is_ending)
         return "it has no state, but has not halted";
+    if (g->store_unopened && (g->store || !group_is_stateless(g)))
+        return "its store did not open, but it has a state";
     if (g->rebuild && !group_is_halted(g))
         return "it is being rebuilt, but has not halted";
     if (group_is_halted(g) && !g->rebuild && !group_is_damaged(g))

@@ -24,7 +24,7 @@ enum replica_phase {
 enum store_condition {
     CONDITION_SOUND,     /* no damage awaits a refill */
     CONDITION_DAMAGED,   /* a part of the store could not be read (damage.h) */
-    CONDITION_ABSENT,    /* the store does not reach the start of the log */
+    CONDITION_ABSENT,    /* the store did not open, or does not reach the start of the log */
     CONDITION_ABANDONED, /* absent, but the replica is about to go and wants no refill */
 };
 

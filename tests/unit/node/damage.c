@@ -169,7 +169,7 @@ static void spoil_store(const char *dir, const char *how)
     t_shell("cd %s/groups/0 && %s", dir, how);
 }
 
-TEST(a_state_store_that_cannot_be_opened_is_put_aside_and_filled_again)
+TEST(a_state_store_that_cannot_be_opened_is_filled_again)
 {
     const char *const ways[] = {"for f in MANIFEST-*; do echo rubbish >$f; done",
                                 "rm CURRENT FORMAT", "rm MANIFEST-*", "rm $(ls *.sst | head -n 1)"};
@@ -180,9 +180,6 @@ TEST(a_state_store_that_cannot_be_opened_is_put_aside_and_filled_again)
         cluster_start(c, 3);
         assert_true(cluster_logged(c, 3, "the state store is not readable"));
         assert_false(cluster_status(c, 3).suspect);
-        assert_true(g_file_test(t_path(dir, "groups/0.damaged"), G_FILE_TEST_IS_DIR));
-        EVENTUALLY(c, cluster_logged(c, 3, "repaired gid=0"));
-        assert_false(g_file_test(t_path(dir, "groups/0.damaged"), G_FILE_TEST_IS_DIR));
         assert_repaired(c, 3);
     }
 }
@@ -298,7 +295,7 @@ T_MAIN(T(a_damaged_log_is_repaired_from_the_peers),
        T(a_log_without_its_last_entries_is_repaired_once_a_leader_tells_what_it_had),
        T(a_member_of_which_only_the_name_is_left_is_repaired_from_the_peers),
        T(a_state_store_that_is_gone_is_repaired_by_a_snapshot),
-       T(a_state_store_that_cannot_be_opened_is_put_aside_and_filled_again),
+       T(a_state_store_that_cannot_be_opened_is_filled_again),
        T(a_log_that_has_all_entries_fills_a_damaged_state_store),
        T(a_crash_in_the_middle_of_a_repair_finds_the_mark_again),
        T(two_of_three_whose_logs_are_damaged_elect_nobody_and_lose_nothing),

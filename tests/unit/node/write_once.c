@@ -163,11 +163,14 @@ TEST(a_store_takes_no_pages_from_its_copy_of_a_side_file)
     struct rig r = rig_open();
     struct group *g = group_of(&r, r.follower);
     struct errmsg msg = {""};
+    struct store *store;
+    struct kv *kv;
     group_want_flush(g);
     EVENTUALLY(r.c, g->flushed == g->applied);
     replace_page_files_by_copies(g->dir);
     group_close_state(g);
-    T_OK_MSG(group_open_state(g, &msg), &msg);
+    T_OK_MSG(group_open_store(g, g->dir, &store, &kv, &msg), &msg);
+    group_take_state(g, store, kv);
     put(&r);
     await_applied(&r, r.follower);
     assert_int_equal(taken(&r, r.follower), 0);
