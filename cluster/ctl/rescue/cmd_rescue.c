@@ -74,6 +74,12 @@ static void tell(const struct rescue_cmd *c)
                g->index, g->term, time->str,
                g->votes ? "" : "; it was a learner, so it may be far behind",
                g->suspect ? "; it was damaged, so data may be missing" : "");
+        if (g->from_aside)
+            printf("    read from groups/%" PRIu32
+                   ".damaged, as there is nothing better: that store "
+                   "was put aside because it did not open or differed from the others, so its data "
+                   "may be wrong\n",
+                   g->gid);
     }
     if (r->lost > 0)
         printf("%u of %" PRIu64

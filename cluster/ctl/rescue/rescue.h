@@ -31,6 +31,10 @@
  * name sessions, go on behind all that other groups have heard of. Without shard 0, which has the
  * file system's own records, nothing is made.
  * A transaction over two groups of which one replica lags may be found half done.
+ *
+ * A store that was put aside (`<gid>.damaged`) is used only if the group's own one does not open, or
+ * ends earlier even with the log. It may be one that differed, or one that a release up to 0.5.0 could
+ * not open.
  */
 #pragma once
 
@@ -42,6 +46,7 @@
 struct rescue_group {
     uint32_t gid;
     bool found, votes, suspect;
+    bool from_aside; /* its store had been put aside, so it may differ from the others' */
     uint64_t index, term, time; /* of the last entry */
 };
 

@@ -4,6 +4,8 @@
 #include "cluster/kv/meta/snapshot_catalog.h"
 #include "cluster/kv/snapshot/marks.h"
 #include "cluster/kv/state.h"
+#include "cluster/node/replica/rebuild.h"
+#include "cluster/node/replica/table.h"
 #include "tests/unit/node/bank.h"
 
 static void put_in_each(struct cluster *c, const char *value)
@@ -127,6 +129,59 @@ TEST(a_shard_that_was_moving_is_served_by_somebody)
         cluster_destroy(c);
     }
     assert_true(moved > 0);
+}
+
+/* --- stores that were put aside --------------------------------------------------------------- */
+
+static void flush_at_node_1(struct cluster *c, unsigned gid)
+{
+    struct group *g = node_group(c->nodes[0].node, gid);
+    group_want_flush(g);
+    EVENTUALLY(c, g->flushed == g->applied);
+    cluster_run(c, 10);
+}
+
+/* So 0.5.0 left a store that did not open. The log no longer has its first entries. */
+static struct cluster *with_group_0_aside(const char *in_its_place)
+{
+    struct cluster *c = filled();
+    flush_at_node_1(c, 0);
+    cluster_kill(c, 1);
+    t_shell("cd %s && mv groups/0 groups/0.damaged && mkdir groups/0 && %s", c->nodes[0].dir,
+            in_its_place);
+    return c;
+}
+
+TEST(a_store_that_was_put_aside_is_used_if_there_is_no_other)
+{
+    struct rescue_report r;
+    struct cluster *c = rescued(with_group_0_aside("touch groups/0/1.sst"), &r);
+    assert_true(r.groups[0].from_aside);
+    holds_in_each(c, "before");
+    cluster_destroy(c);
+}
+
+TEST(a_store_that_was_put_aside_is_not_used_beside_one_that_is_as_new)
+{
+    struct rescue_report r;
+    struct cluster *c = rescued(with_group_0_aside("cp groups/0.damaged/* groups/0"), &r);
+    assert_false(r.groups[0].from_aside);
+    cluster_destroy(c);
+}
+
+TEST(a_store_that_was_put_aside_is_used_if_the_log_cannot_fill_an_empty_one)
+{
+    struct rescue_report r;
+    struct cluster *c = filled();
+    struct group *g = node_group(c->nodes[0].node, 1);
+    flush_at_node_1(c, 1);
+    cluster_cut_off(c, 1, true);
+    rebuild_begin(g, REBUILD_SUSPECT, 0);
+    cluster_run(c, 20);
+    c = rescued(c, &r);
+    assert_true(r.groups[1].from_aside);
+    holds_in_each(c, "before");
+    cluster_destroy(c);
 }
 
 /* --- replicas that lag by different amounts --------------------------------------------------- */
@@ -530,6 +585,9 @@ TEST(a_half_copied_shard_keeps_its_complete_values_and_no_snapshot)
 T_MAIN(T(all_that_one_node_has_is_served_again), T(sessions_of_before_are_over_at_once),
        T(no_mount_gets_a_number_that_was_given_before),
        T(a_shard_that_was_moving_is_served_by_somebody),
+       T(a_store_that_was_put_aside_is_used_if_there_is_no_other),
+       T(a_store_that_was_put_aside_is_not_used_beside_one_that_is_as_new),
+       T(a_store_that_was_put_aside_is_used_if_the_log_cannot_fill_an_empty_one),
        T(a_shard_is_found_though_group_0_has_not_heard_of_its_move),
        T(a_shard_is_found_with_its_old_group_though_only_group_0_has_heard_of_its_move),
        T(a_shard_can_move_though_group_0_has_not_heard_that_it_went_and_came_back),
