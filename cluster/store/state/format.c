@@ -3,8 +3,8 @@
 
 #include <errno.h>
 #include <stdio.h>
-#include "cluster/base/lack.h"
 #include "cluster/store/state/dir.h"
+#include "cluster/store/state/rocks_error.h"
 
 #define FORMAT_FILE    "FORMAT"
 #define FORMAT_PATTERN "raftfs store %u\n"
@@ -54,8 +54,8 @@ int store_format_check(const char *dir, bool make, bool *ret_has_pages, struct e
     g_autofree char *path = g_strdup_printf("%s/%s", dir, FORMAT_FILE);
     unsigned version = 0;
     FILE *file = fopen(path, "re");
-    if (!file && err_is_lack(err_from_errno(errno)))
-        return errmsg_set(msg, err_from_errno(errno), "read %s: %s", path, strerror(errno));
+    if (!file && err_from_errno(errno) != -ERR_NOT_FOUND)
+        return errmsg_set(msg, rocks_read_code(errno), "read %s: %s", path, strerror(errno));
     const bool there = file != NULL;
     const bool read = there && fscanf(file, FORMAT_PATTERN, &version) == 1;
     if (file)

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/store/state/rocks.h"
 
-#include <errno.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <sys/resource.h>
@@ -223,7 +222,7 @@ void rocks_untune(struct rocks_tuned *tuned)
     *tuned = (struct rocks_tuned){0};
 }
 
-/* --- properties and errors -------------------------------------------------------------------- */
+/* --- properties ------------------------------------------------------------------------------- */
 
 uint64_t rocks_number(rocksdb_t *db, const char *property)
 {
@@ -251,33 +250,4 @@ bool rocks_is_behind(rocksdb_t *db)
 {
     return rocks_number(db, "rocksdb.num-immutable-mem-table") >= ROCKS_MEMTABLES_BEHIND ||
            rocks_number(db, "rocksdb.num-files-at-level0") >= ROCKS_L0_BEHIND;
-}
-
-static int error_code(const char *text)
-{
-    static const int lacks[] = {EACCES, EPERM, EMFILE, ENFILE, ENOMEM};
-    if (strstr(text, "No space left") || strstr(text, "Disk quota"))
-        return -ERR_NO_SPACE;
-    if (strstr(text, "lock hold by current process") || strstr(text, "While lock file"))
-        return -ERR_LOCKED;
-    /* RocksDB reports "Corruption" for a table that it cannot open, whatever the cause. */
-    for (size_t i = 0; i < ARRAY_LEN(lacks); i++)
-        if (strstr(text, strerror(lacks[i])))
-            return err_from_errno(lacks[i]);
-    if (g_str_has_prefix(text, "Corruption") || strstr(text, "No such file"))
-        return -ERR_CORRUPT; /* or a file that others name is missing */
-    if (strstr(text, "Input/output error") && (strstr(text, "pread") || strstr(text, "While read")))
-        return -ERR_CORRUPT; /* a bad sector, unlike a lack of memory or descriptors */
-    return -ERR_IO;
-}
-
-int rocks_error(char *text, const char *what, struct errmsg *msg)
-{
-    int code = error_code(text);
-    if (code == -ERR_LOCKED)
-        errmsg_set(msg, code, "%s: in use by another process", what);
-    else
-        errmsg_set(msg, code, "%s: %s", what, text);
-    rocksdb_free(text);
-    return code;
 }

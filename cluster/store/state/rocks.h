@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * rocks.h - how raftfs sets RocksDB up (7.8.3, C API), and what its errors mean here.
+ * rocks.h - how raftfs sets RocksDB up (7.8.3, C API).
  *
  * Memory of one store: one memtable that fills and one that is being flushed, and its share of the
  * block cache and the background threads, which all stores of the process use. Their sizes follow
@@ -12,6 +12,7 @@
 #pragma once
 
 #include <rocksdb/c.h>
+#include "cluster/store/state/rocks_error.h"
 #include "cluster/store/state/store.h"
 #include "cluster/store/state/tuning.h"
 
@@ -51,6 +52,3 @@ struct store_size rocks_size(rocksdb_t *db);
 #define ROCKS_NO_SNAPSHOT UINT64_MAX
 uint64_t rocks_oldest_snapshot(rocksdb_t *db); /* its sequence number */
 bool rocks_is_behind(rocksdb_t *db);
-
-/* Frees the error string; returns its code with the text in msg, "what: text". */
-int rocks_error(char *text, const char *what, struct errmsg *msg);

@@ -8,9 +8,11 @@
 #include <linux/magic.h>
 #include <rocksdb/env.h>
 #include <rocksdb/file_system.h>
+#include <sys/stat.h>
 #include <sys/uio.h>
 #include <sys/vfs.h>
 #include <unistd.h>
+#include "cluster/store/state/rocks_error.h"
 #include "cluster/store/state/rocks_internals.h"
 #include "cluster/store/state/rocks_precheck.h"
 
@@ -52,13 +54,71 @@ IOStatus refuse()
     return IOStatus::IOError("not in the page cache");
 }
 
-/* rocks_error tells errors apart by the system's text. */
-IOStatus failure(const char *what, const std::string &path, int no)
+std::string with_code(const char *text, int code)
 {
-    const std::string where = what + path;
-    return no == ENOENT ? IOStatus::PathNotFound(where, strerror(no))
-                        : IOStatus::IOError(where, strerror(no));
+    return std::string(text) + ROCKS_CODE_MARK + std::to_string(code) + ROCKS_CODE_MARK;
 }
+
+IOStatus read_failure(const char *what, const std::string &path, int no)
+{
+    const std::string where = what + path, why = with_code(strerror(no), rocks_read_code(no));
+    return no == ENOENT ? IOStatus::PathNotFound(where, why) : IOStatus::IOError(where, why);
+}
+
+int open_to_read(const std::string &path)
+{
+    return (int)TEMP_FAILURE_RETRY(open(path.c_str(), O_RDONLY | O_CLOEXEC));
+}
+
+/* Fewer bytes only at the end of the file. */
+IOStatus read_fully(int fd, const std::string &path, uint64_t offset, size_t n,
+                    rocksdb::Slice *result, char *scratch)
+{
+    size_t done = 0;
+    *result = rocksdb::Slice(scratch, 0);
+    while (done < n) {
+        const ssize_t got = pread(fd, scratch + done, n - done, (off_t)(offset + done));
+        if (got == 0)
+            break;
+        if (got < 0 && errno != EINTR)
+            return read_failure("read ", path, errno);
+        done += got < 0 ? 0 : (size_t)got;
+    }
+    *result = rocksdb::Slice(scratch, done);
+    return IOStatus::OK();
+}
+
+/* For the manifest and the other small files. */
+class SequentialFile final : public rocksdb::FSSequentialFile
+{
+  public:
+    SequentialFile(int opened, const std::string &name) : fd(opened), path(name)
+    {
+    }
+    ~SequentialFile() override
+    {
+        close(fd);
+    }
+
+    IOStatus Read(size_t n, const IOOptions &, rocksdb::Slice *result, char *scratch,
+                  IODebugContext *) override
+    {
+        IOStatus status = read_fully(fd, path, offset, n, result, scratch);
+        offset += result->size();
+        return status;
+    }
+
+    IOStatus Skip(uint64_t n) override
+    {
+        offset += n;
+        return IOStatus::OK();
+    }
+
+  private:
+    const int fd;
+    const std::string path;
+    uint64_t offset = 0;
+};
 
 /* In place of RocksDB's own class, which does not tell its descriptor. */
 class File final : public rocksdb::FSRandomAccessFile
@@ -114,17 +174,7 @@ class File final : public rocksdb::FSRandomAccessFile
     IOStatus read_waiting(uint64_t offset, size_t n, rocksdb::Slice *result, char *scratch) const
     {
         const Opening opening(opening_reads > 0 && opening_reads-- > 0);
-        size_t done = 0;
-        while (done < n) {
-            const ssize_t got = pread(fd, scratch + done, n - done, (off_t)(offset + done));
-            if (got == 0)
-                break;
-            if (got < 0 && errno != EINTR)
-                return failure("read ", path, errno);
-            done += got < 0 ? 0 : (size_t)got;
-        }
-        *result = rocksdb::Slice(scratch, done);
-        return IOStatus::OK();
+        return read_fully(fd, path, offset, n, result, scratch);
     }
 
     const int fd;
@@ -146,23 +196,32 @@ class Files final : public rocksdb::FileSystemWrapper
     }
 
     /* The first step in opening a blob file. */
-    IOStatus GetFileSize(const std::string &path, const IOOptions &options, uint64_t *ret,
-                         IODebugContext *debug) override
+    IOStatus GetFileSize(const std::string &path, const IOOptions &, uint64_t *ret,
+                         IODebugContext *) override
     {
+        struct stat st;
+        *ret = 0;
         if (no_wait)
             return refuse();
         const Opening opening;
-        return target()->GetFileSize(path, options, ret, debug);
+        if (stat(path.c_str(), &st) < 0)
+            return read_failure("stat ", path, errno);
+        *ret = (uint64_t)st.st_size;
+        return IOStatus::OK();
     }
 
-    IOStatus NewSequentialFile(const std::string &path, const rocksdb::FileOptions &options,
+    IOStatus NewSequentialFile(const std::string &path, const rocksdb::FileOptions &,
                                std::unique_ptr<rocksdb::FSSequentialFile> *ret,
-                               IODebugContext *debug) override
+                               IODebugContext *) override
     {
         const std::string_view name = std::string_view(path).substr(path.rfind('/') + 1);
         if (name.starts_with("MANIFEST-") && !rocks_precheck_manifest(path.c_str()))
             return IOStatus::Corruption(path, "damaged record");
-        return target()->NewSequentialFile(path, options, ret, debug);
+        const int fd = open_to_read(path);
+        if (fd < 0)
+            return read_failure("open ", path, errno);
+        *ret = std::make_unique<SequentialFile>(fd, path);
+        return IOStatus::OK();
     }
 
     IOStatus NewRandomAccessFile(const std::string &path, const rocksdb::FileOptions &,
@@ -172,9 +231,9 @@ class Files final : public rocksdb::FileSystemWrapper
         if (no_wait)
             return refuse();
         const Opening opening;
-        const int fd = TEMP_FAILURE_RETRY(open(path.c_str(), O_RDONLY | O_CLOEXEC));
+        const int fd = open_to_read(path);
         if (fd < 0)
-            return failure("open ", path, errno);
+            return read_failure("open ", path, errno);
         if (const char *part = path.ends_with(".sst") ? rocks_precheck_table(fd) : nullptr) {
             close(fd);
             return IOStatus::Corruption(path, std::string("damaged ") + part);
@@ -188,9 +247,9 @@ class Files final : public rocksdb::FileSystemWrapper
                              std::unique_ptr<rocksdb::FSWritableFile> *ret,
                              IODebugContext *debug) override
     {
-        const int no = barrier && path.ends_with(".sst") ? barrier(barrier_arg) : 0;
-        if (no != 0)
-            return failure("sync the page files before ", path, no);
+        const int err = barrier && path.ends_with(".sst") ? barrier(barrier_arg) : 0;
+        if (err < 0)
+            return IOStatus::IOError(path, with_code("the page files cannot be synced", err));
         return target()->NewWritableFile(path, options, ret, debug);
     }
 

@@ -19,7 +19,7 @@
 extern "C" {
 #endif
 
-/* Called before RocksDB creates a table, on its thread. 0, or an errno that fails the table. */
+/* Called before RocksDB creates a table, on its thread. 0, or a code of err.h that fails it. */
 typedef int rocks_barrier_fn(void *arg);
 
 /* The default environment with that layer; all share their threads. `barrier` may be NULL. Freed

@@ -14,7 +14,8 @@
  * log from there. Errors: -ERR_IO, -ERR_CORRUPT, -ERR_NO_SPACE; after one of these from write or
  * flush the store refuses everything (it is unknown what is on disk), but -ERR_NO_SPACE lets reads
  * pass: the batch was refused as a whole, and what is shown is what was there before. Closed and
- * opened again, when there is room, the store is as after a crash.
+ * opened again, when there is room, the store is as after a crash. A table that the disk cannot read
+ * gives -ERR_CORRUPT like one with a wrong checksum, so that error may pass.
  *
  * Threads: one thread, the owner's, writes, flushes and polls. What may take long (a checkpoint, an
  * opening, files written or removed) it gives away as a store_job. RocksDB's flushes and those jobs

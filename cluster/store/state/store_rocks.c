@@ -10,7 +10,6 @@
  */
 #include "cluster/store/state/store_rocks.h"
 
-#include <errno.h>
 #include <unistd.h>
 #include "cluster/base/lack.h"
 #include "cluster/store/state/blob_collector.h"
@@ -272,8 +271,7 @@ static int pass_barrier(void *arg)
 {
     struct store_barrier *b = ((struct store *)arg)->barrier;
     int err = b ? b->sync(b) : 0;
-    /* rocks_error finds the code again by the text of this number. */
-    return err == -ERR_NO_PERMISSION ? EACCES : err == -ERR_NO_DESCRIPTORS ? EMFILE : err_errno(err);
+    return err == 0 || err == -ERR_NO_SPACE || err_is_lack(err) ? err : -ERR_IO;
 }
 
 static int require_pages(struct store *s)
