@@ -10,6 +10,7 @@
  *           that the node goes on answering
  *   slow-sync  while it exists, each sync takes 10 ms longer
  *   reads   each read that waits appends a line: its process, and "loop" or "thread"
+ *   unreadable  holds "TEXT FROM TO": these bytes of each file with TEXT in its path give EIO
  */
 #undef _FILE_OFFSET_BITS /* both names of each call are defined here */
 #undef _TIME_BITS
@@ -61,6 +62,21 @@ static bool waits(int fd)
     return is_stuck(fd) || (is_set("slow") && (has_suffix(fd, ".pages") || has_suffix(fd, ".sst")));
 }
 
+static bool is_unreadable(int fd, off_t from, off_t to)
+{
+    char link[40], path[PATH_MAX], line[200] = "", *rest;
+    int rule = open(control(path, "unreadable"), O_RDONLY | O_CLOEXEC);
+    if (rule < 0)
+        return false;
+    (void)!read(rule, line, sizeof(line) - 1);
+    close(rule);
+    (void)snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
+    const ssize_t n = readlink(link, path, sizeof(path));
+    const size_t len = strcspn(line, " ");
+    return n > 0 && memmem(path, (size_t)n, line, len) && to > strtol(line + len, &rest, 10) &&
+           from < strtol(rest, NULL, 10);
+}
+
 static void note_read(void)
 {
     char path[PATH_MAX];
@@ -73,6 +89,10 @@ static void note_read(void)
 
 ssize_t pread(int fd, void *buf, size_t nbytes, off_t offset)
 {
+    if (is_unreadable(fd, offset, offset + (off_t)nbytes)) {
+        errno = EIO;
+        return -1;
+    }
     if (waits(fd)) {
         note_read();
         do
