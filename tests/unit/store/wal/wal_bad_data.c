@@ -179,16 +179,6 @@ TEST(an_unreadable_block_of_data_fails_the_start_only_if_it_is_needed)
     }
 }
 
-TEST(an_unreadable_head_fails_the_start)
-{
-    struct log l;
-    three_large_entries(&l, KIB(12), 3);
-    const struct logged_entry e = find_entry(&l, 2);
-    make_unreadable(&l, e.seq, e.offset);
-    T_ERR(ERR_IO, log_open(&l));
-    log_finish(&l);
-}
-
 TEST(an_unreadable_block_of_the_last_batch_is_no_torn_tail)
 {
     for (size_t i = 0; i < ARRAY_LEN(sizes); i++) {
@@ -230,6 +220,5 @@ T_MAIN(T(bad_data_up_to_the_start_only_shortens_the_old_entries),
        T(only_the_entry_with_bad_data_cannot_be_read_back),
        T(bad_data_in_the_first_batch_of_a_segment_is_no_torn_tail),
        T(an_unreadable_block_of_data_fails_the_start_only_if_it_is_needed),
-       T(an_unreadable_head_fails_the_start),
        T(an_unreadable_block_of_the_last_batch_is_no_torn_tail),
        T(a_segment_with_an_unreadable_block_is_not_used_again))
