@@ -501,6 +501,7 @@ void node_tick(struct node *n)
     if (n->now % HOUSE_TICKS != 0)
         return;
     space_house(n);
+    wal_restate_groups(n->wal, node_level(n) >= LEVEL_9);
     incarnations_house(n);
     promise_house(n);
     if (n->starting)

@@ -20,7 +20,9 @@
  *
  * Batches are numbered through all segments without a gap. The first batch of each segment (at
  * offset 0) carries FIRST and begins with one GROUP record for each group: its state as of the end
- * of the batch before. So everything older than a segment can be forgotten except entries.
+ * of the batch before. So everything older than a segment can be forgotten except entries. Any other
+ * batch may begin with these records too (wal_restate_groups). Every release reads that; those up to
+ * 0.5.0 do not write it.
  *
  * A batch head is valid if and only if magic, version and reserved bytes are right, its seq is that
  * of the file's name, its offset is where it stands, FIRST is set just at offset 0, its records end
@@ -49,7 +51,10 @@
  *     are valid, the groups of the bad records are damaged; else every group is.
  * Where only the data of entries is bad in such a batch, the entries are replayed by their heads. Their
  * group is damaged only if one of them is among start + 1 .. last in the end. The others were flushed,
- * truncated or reset, and may even be unreadable. Any other failed read fails the recovery.
+ * truncated or reset, and may even be unreadable.
+ * Where an unreadable block hides a head, of a batch or of a record, all that was replayed is forgotten,
+ * and replay goes on with the next valid batch. The recovery fails unless GROUP records follow and no
+ * group is damaged in the end. So does any other failed read.
  * Another damaged batch does no harm: the first of the oldest segment in use, if a later one begins with
  * a valid head. The GROUP records there say all that it said; its entries, if they are still needed,
  * are missed by the rule that follows. (A first batch may be damaged that has a copy at the end of

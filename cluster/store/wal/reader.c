@@ -3,6 +3,8 @@
 
 #define PIECE  MIB(1)
 #define WINDOW KIB(64)
+/* A disk may take seconds for each error, so a search does not go through a whole segment of them. */
+#define BLIND_MAX 256
 
 int reader_init(struct reader *r, struct disk *disk, const char *dir, uint64_t seq)
 {
@@ -86,9 +88,7 @@ struct bytes reader_block(struct reader *r, uint64_t at)
     if (!load(r, at + WAL_BLOCK))
         return BYTES_NONE;
     const struct bytes block = bytes_of(r->p + at, WAL_BLOCK);
-    if (reader_unreadable(r, block))
-        r->err = -ERR_IO;
-    return r->err < 0 ? BYTES_NONE : block;
+    return reader_unreadable(r, block) ? BYTES_NONE : block;
 }
 
 /* The block at `at`, in the window: a search goes through all that a segment does not use, and to
@@ -99,15 +99,17 @@ static const uint8_t *look_at(struct reader *r, uint64_t at)
         r->window = g_malloc(WINDOW);
     if (at < r->window_at || at + WAL_BLOCK > r->window_at + r->window_bytes) {
         size_t n = (size_t)MIN(WINDOW, r->size - at);
-        r->err = read_at(r, r->window, n, at);
-        if (r->err == -ERR_IO) { /* perhaps of a later block */
+        int err = read_at(r, r->window, n, at);
+        if (err == -ERR_IO) { /* perhaps of a later block */
             n = WAL_BLOCK;
-            r->err = read_at(r, r->window, n, at);
+            err = read_at(r, r->window, n, at);
         }
         r->window_at = at;
-        r->window_bytes = r->err < 0 ? 0 : n;
+        r->window_bytes = err < 0 ? 0 : n;
+        if (err != -ERR_IO)
+            r->err = err;
     }
-    return r->err < 0 ? NULL : r->window + (at - r->window_at);
+    return r->window_bytes == 0 ? NULL : r->window + (at - r->window_at);
 }
 
 enum batch_verdict reader_head(struct reader *r, uint64_t at, struct batch *ret)
@@ -115,6 +117,8 @@ enum batch_verdict reader_head(struct reader *r, uint64_t at, struct batch *ret)
     if (r->err < 0 || at + WAL_BLOCK > r->size)
         return BATCH_NONE;
     const uint8_t *p = at + WAL_BLOCK <= r->loaded ? reader_block(r, at).p : look_at(r, at);
+    if (!p && r->err == 0 && ++r->n_blind > BLIND_MAX)
+        r->err = -ERR_IO;
     return p ? batch_decode(p, r->seq, at, r->size, ret) : BATCH_NONE;
 }
 

@@ -6,9 +6,10 @@
  * sticks: from then on there are no batches, and reader_err tells; whoever acts on what was not
  * found asks for it first. Bytes stay at their place until reader_finish.
  *
- * There is one exception. An unreadable block among the records of a batch reads as zeroes, since it
- * may hold only data that is no longer needed. Before a caller gives up anything else because of a
- * bad checksum, it asks reader_unreadable.
+ * There is one exception: a block that gives an I/O error may hold nothing that is still needed. Among
+ * the records of a batch it reads as zeroes, so before a caller gives up anything because of a bad
+ * checksum, it asks reader_unreadable. In the place of a head it holds no batch and counts in `n_blind`,
+ * so whoever concludes anything from a batch that was not found compares that count.
  */
 #pragma once
 
@@ -23,13 +24,14 @@ struct reader {
     uint8_t *window; /* a part that was looked at, but not loaded; NULL: none yet */
     uint64_t window_at, window_bytes;
     GArray *unreadable; /* uint64_t: offsets of loaded blocks that gave an I/O error; or NULL */
+    unsigned n_blind;   /* looks for a head that met such a block */
     int err;
 };
 
 NODISCARD int reader_init(struct reader *r, struct disk *disk, const char *dir, uint64_t seq);
 void reader_finish(struct reader *r); /* also of a zeroed one */
 
-/* The block at `at`; empty after an error. */
+/* The block at `at`; empty after an error, or if it is unreadable. */
 struct bytes reader_block(struct reader *r, uint64_t at);
 /* The batch head at `at`. */
 enum batch_verdict reader_head(struct reader *r, uint64_t at, struct batch *ret);

@@ -17,7 +17,8 @@ struct found {
     bool unsure;      /* its first batch is not whole: one behind it would make it in use */
     bool headed;      /* but has a valid head, with the number `first` */
     bool heads_whole; /* of that batch, only the data of entries is bad */
-    bool unreadable;  /* a block of that batch is */
+    bool unreadable;  /* a block of that batch is, or one that was searched for a later batch */
+    bool lost;        /* for that reason it is unknown how the file begins */
     uint64_t first;
     uint64_t behind;      /* where a second batch would be, at the earliest */
     uint64_t size, holds; /* of another segment's head at its beginning, 0: none */
@@ -32,6 +33,7 @@ struct recovery {
     uint64_t expected; /* number of the next batch; 0: none seen yet */
     uint32_t version;  /* the highest of a batch that counts */
     bool torn;
+    char skipped[100]; /* names the last part that was unreadable; empty: there is none */
     int side_err; /* of a side file of the last batch; `msg` is set */
     struct log_index index;
     struct wal_states indexed; /* as of the last record that the index has seen */
@@ -135,6 +137,7 @@ static int classify(struct recovery *r, struct found *file)
     file->in_use = file->headed && reader_whole(&r->reader, &b);
     file->unsure = !file->in_use;
     file->behind = WAL_BLOCK;
+    file->unreadable = r->reader.n_blind > 0;
     if (file->headed && file->unsure) {
         file->heads_whole = reader_heads_whole(&r->reader, &b);
         file->unreadable = reader_unreadable(&r->reader, reader_records(&r->reader, &b));
@@ -159,28 +162,37 @@ static int look_behind(struct recovery *r, struct found *file)
     file->in_use = reader_find(&r->reader, file->behind, file->headed ? file->first + 1 : 0, &b);
     if (file->in_use && !file->headed)
         file->first = b.number;
+    file->unreadable |= r->reader.n_blind > 0;
     return close_reader(r);
 }
 
-/* Does the next file in use begin with the batch after this file's first? */
-static bool is_continued(const struct recovery *r, guint i)
+/* Of those after this number; NULL: there is none. */
+static const struct found *next_in_use(const struct recovery *r, uint64_t seq)
 {
-    for (guint k = i + 1; k < r->files->len; k++)
-        if (file_at(r, k)->in_use)
-            return file_at(r, k)->headed && file_at(r, k)->first == file_at(r, i)->first + 1;
-    return false;
+    for (guint i = 0; i < r->files->len; i++)
+        if (file_at(r, i)->seq > seq && file_at(r, i)->in_use)
+            return file_at(r, i);
+    return NULL;
 }
 
 /* For a file whose first batch is not whole. The later files are settled. */
-static int settle(struct recovery *r, guint i)
+static int settle(struct recovery *r, struct found *file)
 {
-    struct found *file = file_at(r, i);
-    file->in_use = file->heads_whole && is_continued(r, i);
+    const struct found *next = next_in_use(r, file->seq);
+    file->in_use = file->heads_whole && next && next->headed && next->first == file->first + 1;
     int err = file->in_use ? 0 : look_behind(r, file);
+    file->lost = file->unreadable && !(file->in_use && file->headed);
     if (err < 0 || file->in_use)
         return err;
-    r->torn |= file->headed;
-    return file->unreadable ? segment_error(r, -ERR_IO, file->seq) : 0;
+    r->torn |= file->headed && !file->lost;
+    if (!file->lost)
+        return 0;
+    if (!next)
+        return segment_error(r, -ERR_IO, file->seq);
+    file->in_use = true; /* it may have been, and all of it is skipped */
+    file->headed = false;
+    file->first = next->first;
+    return 0;
 }
 
 /* Each file is searched that does not begin as one in use: what a start before this one had found
@@ -192,7 +204,7 @@ static int classify_all(struct recovery *r)
         err = classify(r, file_at(r, i));
     for (guint i = r->files->len; err == 0 && i-- > 0;)
         if (file_at(r, i)->unsure)
-            err = settle(r, i);
+            err = settle(r, file_at(r, i));
     return err;
 }
 
@@ -346,14 +358,30 @@ static void salvage_batch(struct recovery *r, const struct batch *b, struct byte
  */
 static bool file_missing(const struct recovery *r)
 {
-    uint64_t next = 0;
-    for (guint i = 0; next == 0 && i < r->files->len; i++)
-        if (file_at(r, i)->seq > r->file->seq && file_at(r, i)->in_use)
-            next = file_at(r, i)->seq;
-    for (guint i = 0; i < r->files->len; i++)
-        if (file_at(r, i)->seq > r->file->seq && file_at(r, i)->seq < next)
-            return false;
-    return next > r->file->seq + 1;
+    const struct found *next = next_in_use(r, r->file->seq);
+    return next == r->file + 1 && next->seq > r->file->seq + 1;
+}
+
+static void forget_entries(gpointer segment, gpointer unused UNUSED)
+{
+    struct segment *s = segment;
+    for (guint i = 0; i < s->marks->len; i++)
+        segment_cut(s, g_array_index(s->marks, struct segment_mark, i).gid, 0);
+}
+
+/* Goes on with batch `next` as if the log began there. finish_writer judges whether that was harmless. */
+static void skip(struct recovery *r, uint64_t at, uint64_t next)
+{
+    commit_pending(r);
+    g_snprintf(r->skipped, sizeof(r->skipped),
+               "segment %016" G_GINT64_MODIFIER "x cannot be read at or after offset "
+               "%" G_GUINT64_FORMAT,
+               r->file->seq, at);
+    replay_bad_data(&r->replay, r->skipped);
+    replay_skip(&r->replay);
+    g_queue_foreach(&r->pool->closed, forget_entries, NULL);
+    forget_entries(r->segment, NULL);
+    r->expected = next;
 }
 
 static void note_gap(struct recovery *r, uint64_t at, uint64_t next, bool here)
@@ -390,9 +418,14 @@ static bool end_torn(struct recovery *r, const struct batch *b, struct bytes rec
 
 static bool is_last(struct recovery *r, const struct batch *b, uint64_t limit)
 {
+    const unsigned blind = r->reader.n_blind;
     struct batch later;
-    return limit == NO_LIMIT &&
-           !reader_find(&r->reader, b->offset + batch_length(b->bytes), b->number + 1, &later);
+    if (limit != NO_LIMIT ||
+        reader_find(&r->reader, b->offset + batch_length(b->bytes), b->number + 1, &later))
+        return false;
+    if (r->reader.n_blind > blind)
+        r->reader.err = -ERR_IO;
+    return true;
 }
 
 /* Of a batch that is valid in its segment. The search for a later batch costs most, so it is last. */
@@ -428,13 +461,17 @@ static bool replay_batch(struct recovery *r, const struct batch *b, uint64_t lim
     }
     bool last = is_last(r, b, limit);
     bool heads_whole = reader_heads_whole(&r->reader, b);
-    if ((last || !heads_whole) && reader_unreadable(&r->reader, records)) {
+    bool unreadable = reader_unreadable(&r->reader, records);
+    if (last && unreadable) {
         r->reader.err = -ERR_IO; /* the error may pass, so nothing is given up for it */
         return true;
     }
     if (last)
         return end_torn(r, b, records);
-    salvage_batch(r, b, records, heads_whole);
+    if (unreadable && !heads_whole)
+        skip(r, b->offset, b->number + 1);
+    else
+        salvage_batch(r, b, records, heads_whole);
     return true;
 }
 
@@ -444,6 +481,7 @@ static void replay_segment(struct recovery *r, uint64_t limit)
     bool torn = false;
     struct batch b;
     while (at < r->reader.size && r->expected < limit && r->reader.err == 0) {
+        const unsigned blind = r->reader.n_blind;
         if (reader_head(&r->reader, at, &b) == BATCH_OK && b.number == r->expected) {
             torn = !replay_batch(r, &b, limit);
             if (torn)
@@ -451,13 +489,16 @@ static void replay_segment(struct recovery *r, uint64_t limit)
             at += batch_length(b.bytes);
             continue;
         }
-        if (!reader_find(&r->reader, at, r->expected, &b) || b.number >= limit)
+        const bool found = reader_find(&r->reader, at, r->expected, &b) && b.number < limit;
+        if (r->reader.n_blind > blind)
+            skip(r, at, found ? b.number : limit);
+        if (!found)
             break;
         if (b.number > r->expected)
             note_gap(r, at, b.number, true);
         at = b.offset;
     }
-    if (limit != NO_LIMIT && r->expected < limit)
+    if (limit != NO_LIMIT && r->expected < limit && !next_in_use(r, r->file->seq)->lost)
         note_gap(r, at, limit, false);
     tell_rest(r, at, limit, torn);
 }
@@ -506,7 +547,9 @@ static int replay_file(struct recovery *r, guint i)
     r->segment = segment_create(r->file->seq);
     r->segment->size = r->reader.size;
     r->segment->first_number = r->file->headed ? r->file->first : 0;
-    if (r->expected == 0) {
+    if (r->file->lost) {
+        skip(r, 0, MIN(r->file->first, limit));
+    } else if (r->expected == 0) {
         /* Nothing before the oldest segment is needed; but its own beginning is. */
         r->expected = MIN(r->file->first, limit);
         if (!r->file->headed)
@@ -515,7 +558,7 @@ static int replay_file(struct recovery *r, guint i)
     replay_segment(r, limit);
     keep_pending(r);
     r->segment->written = r->segment->used;
-    r->segment->unreadable = r->reader.unreadable != NULL;
+    r->segment->unreadable = r->reader.unreadable || r->reader.n_blind > 0 || r->file->lost;
     g_queue_push_tail(&r->pool->closed, TAKE(r->segment));
     err = close_reader(r);
     return err < 0 ? err : r->side_err;
@@ -539,6 +582,10 @@ static int finish_writer(struct recovery *r, struct recovered *ret)
     replay_check(&r->replay);
     ret->number = again ? r->pending_number : MAX(r->expected, 1);
     ret->version = MAX(r->version, WAL_VERSION_PLAIN);
+    ret->skipped = r->skipped[0] != 0;
+    if (ret->skipped && !replay_is_whole(&r->replay))
+        return errmsg_set(r->msg, -ERR_IO, "in %s, %s, and votes or entries may lie there: %s",
+                          r->pool->dir, r->skipped, err_text(ERR_IO));
     if (r->replay.unreadable_in > 0)
         return segment_error(r, -ERR_IO, r->replay.unreadable_in);
     /* Before the pages are judged: a record with bad ones must stay, or its damage would vanish. */

@@ -20,6 +20,7 @@ struct recovered {
     struct enc again;         /* records of the last batch found, to be written again */
     GArray *unused;           /* uint64_t seq of files that hold nothing */
     struct log_index index;   /* of the segments in use */
+    bool skipped;             /* unreadable batches, so the index is wrong */
 };
 void recovered_finish(struct recovered *r);
 

@@ -175,6 +175,17 @@ void replay_partial(struct replay *r)
     r->partial = true;
 }
 
+void replay_skip(struct replay *r)
+{
+    replay_partial(r);
+    for (guint i = 0; i < r->groups->len; i++) {
+        struct replay_group *g = g_ptr_array_index(r->groups, i);
+        g->state = (struct wal_state){.gid = g->state.gid};
+        g->partial = true;
+        trim(g);
+    }
+}
+
 /* What must have been so before this record, of a group whose beginning was not seen. */
 static void suppose(struct replay_group *g, const struct record *rec)
 {
@@ -312,6 +323,14 @@ void replay_check(struct replay *r)
         check_data(r, g_ptr_array_index(r->groups, i));
         check_whole(r, g_ptr_array_index(r->groups, i));
     }
+}
+
+bool replay_is_whole(const struct replay *r)
+{
+    for (guint i = 0; i < r->groups->len; i++)
+        if (((const struct replay_group *)g_ptr_array_index(r->groups, i))->damaged)
+            return false;
+    return !r->partial;
 }
 
 struct join {

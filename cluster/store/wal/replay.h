@@ -52,9 +52,12 @@ void replay_bad_entry(struct replay *r, const struct record *rec, const struct b
  * which they will tell. Nothing older can be taken for newer, for there is nothing older; entries
  * that are needed and lie in what was lost are missed by replay_check. */
 void replay_partial(struct replay *r);
+/* Records that cannot be read stand here. They may have changed anything, so all that came before is
+ * forgotten, except damage, and the log goes on as after replay_partial. */
+void replay_skip(struct replay *r);
 /* Notes damage; the text of the first is kept. */
 void replay_damage(struct replay *r, const char *fmt, ...) PRINTF_LIKE(2, 3);
-/* Notes a batch in which only the data of entries is bad. */
+/* Notes something bad that is damage only if it turns out to be needed. */
 void replay_bad_data(struct replay *r, const char *text);
 void replay_damaged(struct replay *r, uint32_t gid);
 void replay_damaged_all(struct replay *r); /* by what should stand between the last record and the
@@ -65,6 +68,8 @@ void replay_damaged_in(struct replay *r, uint64_t seq);
 void replay_states(const struct replay *r, struct wal_states *ret);
 /* After the last record: those that are not whole are damaged too. */
 void replay_check(struct replay *r);
+/* After replay_check: is the state of every group known, and has each all its entries? */
+bool replay_is_whole(const struct replay *r);
 bool replay_is_damaged(const struct replay *r, uint32_t gid);
 /* After replay_check: reads the pages of the entries that are left from the side files in `dir`.
  * Bad or absent ones are bad data. An error is that of a failed read of needed pages. */

@@ -109,7 +109,8 @@ int wal_open(struct disk *disk, const char *dir, const struct wal_options *optio
                                                    : SIDE_FILE_BYTES_DEFAULT);
     err = wal_recover(&w->pool, NULL, &recovery, &found, msg);
     if (err == 0) {
-        w->archive = archive_open(&w->pool, &w->chores, &found.index, recovery.damaged);
+        w->archive = archive_open(&w->pool, &w->chores, &found.index,
+                                  recovery.damaged || found.skipped);
         err = open_pool(w, &found, msg);
     }
     recovered_finish(&found);
@@ -167,6 +168,11 @@ static void add(struct wal *w, const struct record *r)
     follow(w, r);
     own.joined = w->joining && w->queue.n > w->join_at;
     record_add(&w->queue, &own);
+}
+
+void wal_restate_groups(struct wal *w, bool restate)
+{
+    w->restates = restate;
 }
 
 void wal_join(struct wal *w)

@@ -12,6 +12,8 @@
  * format.h for the rule. Damage is reported in `struct wal_recovery` with the groups it touches.
  * Who goes on with such a log says wal_suspect of each of them before the first submit; else the
  * next opening finds the damage again. Bad data of an entry that is no longer needed is no damage.
+ * Nor is a part that the disk cannot read: it is skipped if nothing in it is needed, and else opening
+ * fails and changes nothing.
  *
  * Each segment begins with the hard state of all groups (term, vote, log start), so a segment is
  * recycled once every group's log start has passed its last entry and a later segment's header is
@@ -79,7 +81,7 @@ struct wal_recovery {
     size_t n_groups;
     bool torn_tail;   /* the beginning of a batch was found at the end, and cut */
     bool damaged;     /* something that may be needed is bad or missing; text says where */
-    bool bad_data;    /* the data of some entry is bad, needed or not; text says where */
+    bool bad_data;    /* an entry's data is bad, needed or not, or batches were skipped; see text */
     bool all_damaged; /* it cannot be named: also groups of which nothing was found */
     char text[400];
 };
@@ -127,6 +129,10 @@ void wal_start(struct wal *w, uint32_t gid, uint64_t index, uint64_t term, uint6
 void wal_suspect(struct wal *w, uint32_t gid, uint64_t term, uint32_t vote, uint64_t index,
                  uint64_t index_term, uint64_t time);
 void wal_repaired(struct wal *w, uint32_t gid);
+
+/* Off at first. While it is on, a batch with a start also restates all groups, so that recovery can skip
+ * unreadable batches before it in the same segment. */
+void wal_restate_groups(struct wal *w, bool restate);
 
 /* What is queued from wal_join to wal_joined is found again as a whole or not at all. */
 void wal_join(struct wal *w);

@@ -29,10 +29,10 @@ struct wal {
     GArray *cuts;       /* struct segment_mark: up to where this batch left a group's entries */
     wal_done_fn *done;
     void *done_arg;
-    struct enc groups; /* scratch: the GROUP records of a first batch */
+    struct enc groups; /* scratch: the GROUP records of a batch */
 
     struct wal_options options;
-    bool use_side; /* as the owner said last */
+    bool use_side, restates; /* as the owner said last */
     struct wishes wishes;
     struct side_files sides;
     struct chores chores;

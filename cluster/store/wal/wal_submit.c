@@ -98,6 +98,22 @@ static int add_zeroes(struct iovec *iov, int n, struct segment *s, uint64_t from
     return n;
 }
 
+/* A new start makes older batches needless. With the state of all groups beside it, recovery can do
+ * without them (format.h). That is not worth a new segment. */
+static bool should_restate(const struct wal *w, struct bytes rest)
+{
+    const struct segment *s = w->pool.current;
+    if (!w->restates || batch_length(wal_group_records_bytes(w) + rest.n) > s->size - s->used)
+        return false;
+    while (rest.n > 0) {
+        struct record r;
+        record_next_own(&rest, &r);
+        if (r.type == WAL_RECORD_START)
+            return true;
+    }
+    return false;
+}
+
 static int write_segment(struct wal *w, uint8_t *records, size_t n)
 {
     struct segment *s = w->pool.current;
@@ -106,8 +122,9 @@ static int write_segment(struct wal *w, uint8_t *records, size_t n)
     if (s->used == 0) {
         s->first_number = b.number;
         b.flags = WAL_BATCH_FIRST;
-        b.records = add_group_records(w);
     }
+    if (s->used == 0 || should_restate(w, bytes_of(records, n)))
+        b.records = add_group_records(w);
     b.records += follow_records(w, bytes_of(records, n));
     b.bytes = (uint32_t)(w->groups.n + n);
     uint32_t salt = record_salt(b.seq, b.number);

@@ -38,7 +38,10 @@ int log_open(struct log *l)
         .placed = on_placed,
         .arg = l,
     };
-    return wal_open(&l->disk.disk, LOG_DIR, &options, &l->w, &l->rec, &l->msg);
+    int err = wal_open(&l->disk.disk, LOG_DIR, &options, &l->w, &l->rec, &l->msg);
+    if (err == 0)
+        wal_restate_groups(l->w, true);
+    return err;
 }
 
 void log_close(struct log *l)

@@ -86,6 +86,7 @@ static int run_open(struct run *r)
     int err = wal_open(&r->disk.disk, DIR, &options, &r->w, &rec, &msg);
     if (err < 0)
         return err;
+    wal_restate_groups(r->w, true);
     if (rec.damaged)
         fail_msg("damage where there is none: %s", rec.text);
     /* Starts alone may make two alike: then the later one is right, or does no harm. */
