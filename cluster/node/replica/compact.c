@@ -18,13 +18,15 @@
 /* At most so many times log_keep_bytes are held for a member that answers, but lags. */
 #define LAG_TIMES_MAX 16
 #define IDLE_TICKS    TICKS(10000)
+/* A second that adds less than this part to the unflushed log counts as idle. Else the nodes' own
+ * occasional entries would put off the flush of all that clients wrote before. */
+#define IDLE_PART 100
 
 void compact_applied(struct group *g, uint64_t payload)
 {
     const struct node_config *config = &g->node->config;
     const struct log_mark *last = g_queue_peek_tail(&g->marks);
     g->bytes_applied += payload;
-    g->applied_at = g->node->now;
     space_taken(g->node, payload, true);
     space_taken(g->node, kv_take_copied(g->kv), false);
     /* A replica whose state says that it is alone does not start with a damaged log (damage.h). So
@@ -200,8 +202,11 @@ void compact_log_again(struct group *g)
 /* Until the flush, one bad bit in these entries would make the replica a suspect (damage.h). */
 static void flush_if_idle(struct group *g)
 {
-    if (g->applied > g->flushed && !g->flushing && !g->flush_wanted &&
-        g->node->now - g->applied_at >= IDLE_TICKS)
+    const uint64_t fresh = g->bytes_applied - g->bytes_housed;
+    g->bytes_housed = g->bytes_applied;
+    if (g->applied <= g->flushed || fresh > (g->bytes_applied - g->bytes_flushed) / IDLE_PART)
+        g->busy_at = g->node->now;
+    else if (!g->flushing && !g->flush_wanted && g->node->now - g->busy_at >= IDLE_TICKS)
         group_want_flush(g);
 }
 

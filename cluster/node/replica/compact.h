@@ -4,8 +4,8 @@
  *
  * The log is also the state store's log, so it may be cut only up to the applied index of the last
  * flush that completed. The store is flushed after each flush_log_bytes of applied log, when this
- * group alone keeps old segments alive, when the members have changed, and 10 s after the last
- * entry. Then the log on disk is cut at that index. The log in memory is cut a little behind it
+ * group alone keeps old segments alive, when the members have changed, and when the group has been
+ * nearly idle for 10 s. Then the log on disk is cut at that index. The log in memory is cut a little behind it
  * (node_config.log_keep_*). Members that lack older entries get them from the disk (catchup.h).
  */
 #pragma once

@@ -183,7 +183,8 @@ struct group {
     raft_index flush_index; /* of the flush under way */
     raft_term flush_term;
     uint64_t flush_time;
-    uint64_t applied_at;                   /* tick of the last entry */
+    uint64_t busy_at;                      /* tick of the last second that was not idle */
+    uint64_t bytes_housed;                 /* bytes_applied a second ago */
     uint64_t bytes_applied, bytes_flushed; /* payload since start; when the last flush began */
     GQueue marks;                          /* struct log_mark, oldest first */
     uint64_t state_bytes, state_bytes_until; /* catchup.c: the store's size; good until this tick */

@@ -201,6 +201,23 @@ TEST(a_group_that_is_written_every_few_seconds_is_not_idle)
     cluster_destroy(c);
 }
 
+TEST(small_writes_do_not_put_off_the_flush_of_a_large_one)
+{
+    struct test_client *k;
+    uint64_t me;
+    struct cluster *c = start(1, &k, &me);
+    const struct group *g = node_group(c->nodes[0].node, 0);
+    cluster_run(c, TICKS(2000));
+    client_put_many(k, me, 1, 20);
+    const raft_index written = g->applied;
+    for (unsigned seq = 21; seq <= 25; seq++) {
+        assert_int_equal(client_put(k, me, seq, "a", "x"), 0);
+        cluster_run(c, TICKS(3000));
+    }
+    assert_true(g->flushed >= written);
+    cluster_destroy(c);
+}
+
 T_MAIN(T(a_leader_whose_store_is_behind_answers_busy_to_writes_and_serves_reads),
        T(a_follower_whose_store_is_behind_takes_no_entries_calls_no_election_and_catches_up),
        T(a_leader_whose_collector_lags_puts_off_only_writes_of_pages),
@@ -208,4 +225,5 @@ T_MAIN(T(a_leader_whose_store_is_behind_answers_busy_to_writes_and_serves_reads)
        T(a_large_store_is_flushed_less_often_unless_space_is_short),
        T(on_a_full_disk_a_write_waits_for_the_room_that_collection_needs),
        T(an_idle_group_is_flushed_once_and_then_writes_nothing),
+       T(small_writes_do_not_put_off_the_flush_of_a_large_one),
        T(a_group_that_is_written_every_few_seconds_is_not_idle))
