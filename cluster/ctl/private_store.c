@@ -174,7 +174,7 @@ static int put_data(void *arg, const struct cluster_init_node *nodes, unsigned n
     const struct replica *r = s->newest;
     struct rescue_report report;
     int err = rescue_for(r->dir, &r->id, (uint16_t)s->shards, data_dir, nodes, n, &report, msg);
-    bool lacks = report.lost > 0 || report.behind > 0;
+    bool lacks = report.lost > 0 || report.behind > 0 || report.log_unreadable;
     for (unsigned i = 0; i < report.n_groups; i++)
         lacks |= report.groups[i].suspect || report.groups[i].from_aside;
     if (err == 0 && (report.patched_files > 0 || report.damaged_values > 0))

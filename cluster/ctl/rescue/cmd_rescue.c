@@ -81,6 +81,9 @@ static void tell(const struct rescue_cmd *c)
                    "may be wrong\n",
                    g->gid);
     }
+    if (r->log_unreadable)
+        printf("A part of its log cannot be read, so the last writes may be missing. If the disk's "
+               "errors may pass, try again later\n");
     if (r->lost > 0)
         printf("%u of %" PRIu64
                " shards are lost or incomplete: their files are missing or have holes\n",

@@ -17,6 +17,7 @@
 #include "cluster/raft/raft.h"
 #include "cluster/store/state/dir.h"
 #include "cluster/store/wal/inspect.h"
+#include "cluster/store/wal/salvage.h"
 
 /* No lost leader had a term so far ahead of those that this node has heard of. */
 #define TERMS_AHEAD (UINT64_C(1) << 20)
@@ -561,11 +562,22 @@ static int begin_log(struct rescuer *r, struct errmsg *msg)
     return logged < 0 ? errmsg_set(msg, logged, "write %s: %s", dir, err_text(logged)) : 0;
 }
 
+static int read_log(struct rescuer *r, struct errmsg *msg)
+{
+    g_autofree char *dir = g_strdup_printf("%s/wal", r->from);
+    int err = wal_inspect(r->disk, dir, NULL, &r->log, msg);
+    r->report->log_unreadable = err == -ERR_IO;
+    if (!r->report->log_unreadable && !r->log.damaged)
+        return err;
+    wal_recovery_finish(&r->log);
+    *msg = (struct errmsg){""};
+    return wal_salvage(r->disk, dir, &r->log, msg);
+}
+
 static int rescue_all(struct rescuer *r, const struct identity *id, struct errmsg *msg)
 {
-    g_autofree char *wal = g_strdup_printf("%s/wal", r->from);
     g_autofree char *groups = g_strdup_printf("%s/groups", r->to);
-    int err = wal_inspect(r->disk, wal, NULL, &r->log, msg);
+    int err = read_log(r, msg);
     if (err == 0)
         err = dir_make(groups);
     if (err == 0)

@@ -58,6 +58,7 @@ struct rescue_report {
     unsigned lost;   /* shards that are empty now, or lack something */
     unsigned behind; /* shards that are as they were before another group got them */
     unsigned snapshots, lost_snapshots; /* that group 0 lists; of these, the removed ones */
+    bool log_unreadable;                /* in a part that may be needed */
     unsigned patched_files; /* page files that were absent, short or partly unreadable */
     size_t damaged_values;  /* that the stores have listed; no page is read to find more */
 };

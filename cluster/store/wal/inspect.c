@@ -70,7 +70,7 @@ int wal_inspect(struct disk *disk, const char *dir, const struct wal_observer *o
     struct segment_pool pool;
     struct recovered writer = {0};
     segment_pool_init(&pool, disk, dir, WAL_BLOCK);
-    err = wal_recover(&pool, o, ret_recovery, &writer, msg);
+    err = wal_recover(&pool, o, RECOVER_EXACT, ret_recovery, &writer, msg);
     recovered_finish(&writer);
     segment_pool_finish(&pool);
     return err;

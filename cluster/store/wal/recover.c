@@ -27,6 +27,7 @@ struct found {
 struct recovery {
     struct segment_pool *pool;
     const struct wal_observer *observer; /* or NULL */
+    enum recover_mode mode;
     struct errmsg *msg;
     GArray *files; /* struct found, by seq */
     struct replay replay;
@@ -387,6 +388,10 @@ static void skip(struct recovery *r, uint64_t at, uint64_t next)
 static void note_gap(struct recovery *r, uint64_t at, uint64_t next, bool here)
 {
     uint64_t seq = r->file->seq;
+    if (r->mode == RECOVER_AFTER_DAMAGE) {
+        skip(r, at, next);
+        return;
+    }
     commit_pending(r);
     if (!here && file_missing(r))
         replay_damage(&r->replay,
@@ -468,7 +473,7 @@ static bool replay_batch(struct recovery *r, const struct batch *b, uint64_t lim
     }
     if (last)
         return end_torn(r, b, records);
-    if (unreadable && !heads_whole)
+    if (!heads_whole && (unreadable || r->mode == RECOVER_AFTER_DAMAGE))
         skip(r, b->offset, b->number + 1);
     else
         salvage_batch(r, b, records, heads_whole);
@@ -583,7 +588,7 @@ static int finish_writer(struct recovery *r, struct recovered *ret)
     ret->number = again ? r->pending_number : MAX(r->expected, 1);
     ret->version = MAX(r->version, WAL_VERSION_PLAIN);
     ret->skipped = r->skipped[0] != 0;
-    if (ret->skipped && !replay_is_whole(&r->replay))
+    if (r->mode == RECOVER_EXACT && ret->skipped && !replay_is_whole(&r->replay))
         return errmsg_set(r->msg, -ERR_IO, "in %s, %s, and votes or entries may lie there: %s",
                           r->pool->dir, r->skipped, err_text(ERR_IO));
     if (r->replay.unreadable_in > 0)
@@ -608,16 +613,18 @@ static int run(struct recovery *r)
     return err;
 }
 
-int wal_recover(struct segment_pool *pool, const struct wal_observer *o, struct wal_recovery *ret,
-                struct recovered *ret_writer, struct errmsg *msg)
+int wal_recover(struct segment_pool *pool, const struct wal_observer *o, enum recover_mode mode,
+                struct wal_recovery *ret,                struct recovered *ret_writer, struct errmsg *msg)
 {
     struct recovery r = {
         .pool = pool,
         .observer = o,
+        .mode = mode,
         .msg = msg,
         .files = g_array_new(FALSE, FALSE, sizeof(struct found)),
     };
     replay_init(&r.replay);
+    r.replay.keeps_early = mode == RECOVER_BEFORE_DAMAGE;
     log_index_init(&r.index, pool->segment_bytes / SPANS_IN_SEGMENT);
     if (o) {
         r.replay.on_damage = o->damage;

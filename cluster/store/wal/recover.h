@@ -24,8 +24,15 @@ struct recovered {
 };
 void recovered_finish(struct recovered *r);
 
+/* The last two are for salvage.h. */
+enum recover_mode {
+    RECOVER_EXACT,
+    RECOVER_BEFORE_DAMAGE, /* a group that lacks entries keeps those before them */
+    RECOVER_AFTER_DAMAGE,  /* damaged batches are skipped like unreadable ones, and that never fails */
+};
+
 /* `o` (inspect.h) is told what is seen; NULL: nobody looks on. */
 struct wal_observer;
 NODISCARD int wal_recover(struct segment_pool *pool, const struct wal_observer *o,
-                          struct wal_recovery *ret, struct recovered *ret_writer,
+                          enum recover_mode mode, struct wal_recovery *ret, struct recovered *ret_writer,
                           struct errmsg *msg);

@@ -221,6 +221,8 @@ static void replay_group_record(struct replay *r, const struct record *rec)
         replay_damage(r, "records of group %u are missing before a segment", rec->gid);
         g->damaged = true;
         /* What was found and what was lost cannot be put together. */
+        if (r->keeps_early)
+            g->state.last_index = CLAMP(was.last_index, g->state.start_index, g->state.last_index);
         if (was.last_index < g->state.last_index)
             g_array_set_size(g->entries, 0);
     }

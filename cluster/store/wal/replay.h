@@ -31,6 +31,7 @@ struct replay {
     uint64_t seq;      /* of the segment whose records come: the caller's to set */
     uint64_t lost_in;  /* some batch of this segment is lost, not known which; 0: none */
     bool partial;      /* the log's beginning is lost, and no GROUP record has come yet */
+    bool keeps_early;  /* a group's log ends where entries are missing, instead of beginning after them */
     bool damaged;
     bool bad_data;
     uint64_t

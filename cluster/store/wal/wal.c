@@ -107,7 +107,7 @@ int wal_open(struct disk *disk, const char *dir, const struct wal_options *optio
     side_files_init(&w->sides, &w->chores, w->options.rng,
                     w->options.side_file_bytes > 0 ? w->options.side_file_bytes
                                                    : SIDE_FILE_BYTES_DEFAULT);
-    err = wal_recover(&w->pool, NULL, &recovery, &found, msg);
+    err = wal_recover(&w->pool, NULL, RECOVER_EXACT, &recovery, &found, msg);
     if (err == 0) {
         w->archive = archive_open(&w->pool, &w->chores, &found.index,
                                   recovery.damaged || found.skipped);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Parts of the log that the disk cannot read, heads included. */
 #include "cluster/store/wal/inspect.h"
+#include "cluster/store/wal/salvage.h"
 #include "tests/unit/store/wal/fake_log.h"
 
 static void make_unreadable(struct log *l, uint64_t seq, uint64_t offset)
@@ -134,6 +135,53 @@ TEST(nothing_is_read_back_from_before_a_gap)
     log_finish(&l);
 }
 
+/* --- salvage ---------------------------------------------------------------------------------- */
+
+/* Group 0 lacks its third entry, and has a fourth. Group 1 needs only an entry after the gap. */
+static void salvage_with_a_needed_entry_lost(struct log *l)
+{
+    log_init(l);
+    log_append(l, 0, 2);
+    model_append(&l->model, l->w, 1, 1, 1);
+    log_append(l, 0, 1);
+    log_append(l, 0, 1);
+    log_append(l, 1, 1);
+    model_flushed(&l->model, l->w, 1, 1);
+    T_OK(log_submit(l));
+    lose_batch(l, 2);
+    T_ERR(ERR_IO, log_open(l));
+    T_OK(wal_salvage(&l->disk.disk, LOG_DIR, &l->rec, NULL));
+}
+
+TEST(salvage_keeps_the_entries_before_a_missing_one)
+{
+    struct log l;
+    salvage_with_a_needed_entry_lost(&l);
+    assert_true(log_found(&l, 0)->damaged);
+    assert_int_equal(log_found(&l, 0)->n_entries, 2);
+    log_finish(&l);
+}
+
+TEST(salvage_keeps_the_entries_after_a_gap_that_their_group_does_not_need)
+{
+    struct log l;
+    salvage_with_a_needed_entry_lost(&l);
+    assert_int_equal(log_found(&l, 1)->start_index, 1);
+    assert_int_equal(log_found(&l, 1)->n_entries, 1);
+    log_finish(&l);
+}
+
+TEST(salvage_takes_an_unreadable_end_for_damage)
+{
+    struct log l;
+    three_entries(&l);
+    lose_batch(&l, 3);
+    T_OK(wal_salvage(&l.disk.disk, LOG_DIR, &l.rec, NULL));
+    assert_true(log_found(&l, 0)->damaged);
+    assert_int_equal(log_found(&l, 0)->n_entries, 2);
+    log_finish(&l);
+}
+
 /* --- any block of any log --------------------------------------------------------------------- */
 
 static void random_log(struct log *l, uint64_t seed)
@@ -212,5 +260,8 @@ T_MAIN(T(flushed_entries_are_skipped_and_later_ones_are_found), T(a_needed_entry
        T(a_vote_that_nothing_repeats_is_not_skipped),
        T(an_entry_before_the_gap_may_have_been_replaced_in_it),
        T(the_end_of_the_log_is_never_skipped), T(nothing_is_read_back_from_before_a_gap),
+       T(salvage_keeps_the_entries_before_a_missing_one),
+       T(salvage_keeps_the_entries_after_a_gap_that_their_group_does_not_need),
+       T(salvage_takes_an_unreadable_end_for_damage),
        T(with_any_block_unreadable_the_log_is_exact_or_refused),
        T(a_log_goes_on_after_a_skip_whether_the_error_lasts_or_passes))
