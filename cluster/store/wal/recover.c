@@ -3,37 +3,21 @@
 
 #include "cluster/store/wal/inspect.h"
 #include "cluster/store/wal/last_batch.h"
-#include "cluster/store/wal/reader.h"
-#include "cluster/store/wal/replay.h"
+#include "cluster/store/wal/log_files.h"
 
 #define NO_LIMIT UINT64_MAX
 /* A span of the index is such a part of a segment at most: 4 MiB. */
 #define SPANS_IN_SEGMENT 16
-
-/* A file of the log, before and while it is replayed. */
-struct found {
-    uint64_t seq;
-    bool in_use;      /* see format.h */
-    bool unsure;      /* its first batch is not whole: one behind it would make it in use */
-    bool headed;      /* but has a valid head, with the number `first` */
-    bool heads_whole; /* of that batch, only the data of entries is bad */
-    bool unreadable;  /* a block of that batch is, or one that was searched for a later batch */
-    bool lost;        /* for that reason it is unknown how the file begins */
-    uint64_t first;
-    uint64_t behind;      /* where a second batch would be, at the earliest */
-    uint64_t size, holds; /* of another segment's head at its beginning, 0: none */
-};
 
 struct recovery {
     struct segment_pool *pool;
     const struct wal_observer *observer; /* or NULL */
     enum recover_mode mode;
     struct errmsg *msg;
-    GArray *files; /* struct found, by seq */
+    struct log_files files;
     struct replay replay;
     uint64_t expected; /* number of the next batch; 0: none seen yet */
     uint32_t version;  /* the highest of a batch that counts */
-    bool torn;
     char skipped[100]; /* names the last part that was unreadable; empty: there is none */
     int side_err; /* of a side file of the last batch; `msg` is set */
     struct log_index index;
@@ -42,7 +26,6 @@ struct recovery {
     /* The segment being read. */
     struct found *file;
     struct segment *segment;
-    struct reader reader;
 
     /* The last valid batch, held back until it is known not to be the last one of all. */
     bool pending;
@@ -61,152 +44,6 @@ void recovered_finish(struct recovered *r)
     if (r->unused)
         g_array_free(r->unused, TRUE);
     *r = (struct recovered){0};
-}
-
-static struct found *file_at(const struct recovery *r, guint i)
-{
-    return &g_array_index(r->files, struct found, i);
-}
-
-/* --- files ------------------------------------------------------------------------------------ */
-
-static int segment_error(struct recovery *r, int err, uint64_t seq)
-{
-    return errmsg_set(r->msg, err, "read segment %016" G_GINT64_MODIFIER "x in %s: %s", seq,
-                      r->pool->dir, err_text(err));
-}
-
-static int open_reader(struct recovery *r, uint64_t seq)
-{
-    int err = reader_init(&r->reader, r->pool->disk, r->pool->dir, seq);
-    return err < 0 ? segment_error(r, err, seq) : 0;
-}
-
-/* Also the end of everything that was concluded from what was not found: a read may have failed. */
-static int close_reader(struct recovery *r)
-{
-    int err = r->reader.err < 0 ? segment_error(r, r->reader.err, r->reader.seq) : 0;
-    reader_finish(&r->reader);
-    return err;
-}
-
-static void note_name(void *arg, const char *name)
-{
-    struct recovery *r = arg;
-    struct found f = {.seq = segment_parse_name(name)};
-    if (f.seq > 0)
-        g_array_append_val(r->files, f);
-}
-
-static gint by_seq(gconstpointer a, gconstpointer b)
-{
-    const struct found *x = a, *y = b;
-    return (x->seq > y->seq) - (x->seq < y->seq);
-}
-
-static int list_segments(struct recovery *r)
-{
-    struct disk *d = r->pool->disk;
-    int err = d->ops->list(d, r->pool->dir, note_name, r);
-    if (err < 0)
-        return errmsg_set(r->msg, err, "list %s: %s", r->pool->dir, err_text(err));
-    g_array_sort(r->files, by_seq);
-    if (r->files->len > 0)
-        r->pool->next_seq = file_at(r, r->files->len - 1)->seq + 1;
-    return 0;
-}
-
-/* What the file holds, by its first batch. */
-static int classify(struct recovery *r, struct found *file)
-{
-    int err = open_reader(r, file->seq);
-    if (err < 0)
-        return err;
-    struct batch b = {0};
-    enum batch_verdict v = reader_head(&r->reader, 0, &b);
-    if (v == BATCH_OTHER && b.seq > file->seq) {
-        replay_damage(&r->replay,
-                      "file %016" G_GINT64_MODIFIER "x%s holds segment %016" G_GINT64_MODIFIER "x",
-                      file->seq, WAL_SEGMENT_SUFFIX, b.seq);
-        r->pool->next_seq = MAX(r->pool->next_seq, b.seq + 1); /* that one was used, too */
-        replay_damaged_in(&r->replay, b.seq);
-    }
-    file->size = r->reader.size;
-    file->holds = v == BATCH_OTHER ? b.seq : 0;
-    file->headed = v == BATCH_OK;
-    file->first = file->headed ? b.number : 0;
-    file->in_use = file->headed && reader_whole(&r->reader, &b);
-    file->unsure = !file->in_use;
-    file->behind = WAL_BLOCK;
-    file->unreadable = r->reader.n_blind > 0;
-    if (file->headed && file->unsure) {
-        file->heads_whole = reader_heads_whole(&r->reader, &b);
-        file->unreadable = reader_unreadable(&r->reader, reader_records(&r->reader, &b));
-        file->behind = file->heads_whole ? batch_length(b.bytes) : WAL_BLOCK;
-    }
-    err = close_reader(r);
-    if (err == 0 && v == BATCH_NEWER)
-        err = errmsg_set(r->msg, -ERR_FORMAT,
-                         "%s/%016" G_GINT64_MODIFIER "x%s has log format %u, this version of "
-                         "raftfs knows %u: use the newer version that wrote it",
-                         r->pool->dir, file->seq, WAL_SEGMENT_SUFFIX, b.version, WAL_VERSION);
-    return err;
-}
-
-/* A first batch that is not whole was torn, unless a batch stands behind it. */
-static int look_behind(struct recovery *r, struct found *file)
-{
-    int err = open_reader(r, file->seq);
-    if (err < 0)
-        return err;
-    struct batch b;
-    file->in_use = reader_find(&r->reader, file->behind, file->headed ? file->first + 1 : 0, &b);
-    if (file->in_use && !file->headed)
-        file->first = b.number;
-    file->unreadable |= r->reader.n_blind > 0;
-    return close_reader(r);
-}
-
-/* Of those after this number; NULL: there is none. */
-static const struct found *next_in_use(const struct recovery *r, uint64_t seq)
-{
-    for (guint i = 0; i < r->files->len; i++)
-        if (file_at(r, i)->seq > seq && file_at(r, i)->in_use)
-            return file_at(r, i);
-    return NULL;
-}
-
-/* For a file whose first batch is not whole. The later files are settled. */
-static int settle(struct recovery *r, struct found *file)
-{
-    const struct found *next = next_in_use(r, file->seq);
-    file->in_use = file->heads_whole && next && next->headed && next->first == file->first + 1;
-    int err = file->in_use ? 0 : look_behind(r, file);
-    file->lost = file->unreadable && !(file->in_use && file->headed);
-    if (err < 0 || file->in_use)
-        return err;
-    r->torn |= file->headed && !file->lost;
-    if (!file->lost)
-        return 0;
-    if (!next)
-        return segment_error(r, -ERR_IO, file->seq);
-    file->in_use = true; /* it may have been, and all of it is skipped */
-    file->headed = false;
-    file->first = next->first;
-    return 0;
-}
-
-/* Each file is searched that does not begin as one in use: what a start before this one had found
- * ready may still be there (its removal was lost with the power), though later ones are in use. */
-static int classify_all(struct recovery *r)
-{
-    int err = 0;
-    for (guint i = 0; err == 0 && i < r->files->len; i++)
-        err = classify(r, file_at(r, i));
-    for (guint i = r->files->len; err == 0 && i-- > 0;)
-        if (file_at(r, i)->unsure)
-            err = settle(r, file_at(r, i));
-    return err;
 }
 
 /* --- telling ---------------------------------------------------------------------------------- */
@@ -242,7 +79,7 @@ static void tell_rest(struct recovery *r, uint64_t at, uint64_t limit, bool torn
     if (!r->observer)
         return;
     struct batch b;
-    while (limit != NO_LIMIT && reader_head(&r->reader, at, &b) == BATCH_OK) {
+    while (limit != NO_LIMIT && reader_head(&r->files.reader, at, &b) == BATCH_OK) {
         tell_batch(r, &b, BYTES_NONE, BATCH_SUPERSEDED);
         at += batch_length(b.bytes);
     }
@@ -252,7 +89,7 @@ static void tell_rest(struct recovery *r, uint64_t at, uint64_t limit, bool torn
         .last = limit == NO_LIMIT,
         .what = torn ? REST_TORN : REST_NONE,
     };
-    inspect_rest(r->observer, &r->reader, rest);
+    inspect_rest(r->observer, &r->files.reader, rest);
 }
 
 /* --- batches ---------------------------------------------------------------------------------- */
@@ -324,7 +161,7 @@ static void salvage_batch(struct recovery *r, const struct batch *b, struct byte
                "segment %016" G_GINT64_MODIFIER "x, offset %" G_GUINT64_FORMAT
                ": batch %" G_GUINT64_FORMAT " has %s, valid ones follow it",
                b->seq, b->offset, b->number,
-               reader_unreadable(&r->reader, rest) ? "an unreadable block" : "a bad checksum");
+               reader_unreadable(&r->files.reader, rest) ? "an unreadable block" : "a bad checksum");
     if (heads_whole)
         replay_bad_data(&r->replay, bad.text);
     else
@@ -345,7 +182,7 @@ static void salvage_batch(struct recovery *r, const struct batch *b, struct byte
             replay_record(&r->replay, &rec);
         } else if (heads_whole) {
             bad.index = rec.index;
-            bad.unreadable = reader_unreadable(&r->reader, rec.data);
+            bad.unreadable = reader_unreadable(&r->files.reader, rec.data);
             replay_bad_entry(&r->replay, &rec, &bad);
         } else {
             replay_damaged(&r->replay, rec.gid);
@@ -359,7 +196,7 @@ static void salvage_batch(struct recovery *r, const struct batch *b, struct byte
  */
 static bool file_missing(const struct recovery *r)
 {
-    const struct found *next = next_in_use(r, r->file->seq);
+    const struct found *next = log_files_next_in_use(&r->files, r->file->seq);
     return next == r->file + 1 && next->seq > r->file->seq + 1;
 }
 
@@ -402,13 +239,13 @@ static void note_gap(struct recovery *r, uint64_t at, uint64_t next, bool here)
         replay_damage(&r->replay,
                       "segment %016" G_GINT64_MODIFIER "x: its first batch is damaged (%s), valid "
                       "ones follow it",
-                      seq, reader_gap_reason(&r->reader, at));
+                      seq, reader_gap_reason(&r->files.reader, at));
     else
         replay_damage(&r->replay,
                       "segment %016" G_GINT64_MODIFIER "x, offset %" G_GUINT64_FORMAT
                       ": batches %" G_GUINT64_FORMAT "..%" G_GUINT64_FORMAT
                       " are damaged or missing (%s), valid ones follow them",
-                      seq, at, r->expected, next - 1, reader_gap_reason(&r->reader, at));
+                      seq, at, r->expected, next - 1, reader_gap_reason(&r->files.reader, at));
     replay_damaged_all(&r->replay);
     r->expected = next;
 }
@@ -417,19 +254,19 @@ static bool end_torn(struct recovery *r, const struct batch *b, struct bytes rec
 {
     if (r->side_err == 0)
         tell_batch(r, b, records, BATCH_TORN);
-    r->torn = true;
+    r->files.torn = true;
     return false;
 }
 
 static bool is_last(struct recovery *r, const struct batch *b, uint64_t limit)
 {
-    const unsigned blind = r->reader.n_blind;
+    const unsigned blind = r->files.reader.n_blind;
     struct batch later;
     if (limit != NO_LIMIT ||
-        reader_find(&r->reader, b->offset + batch_length(b->bytes), b->number + 1, &later))
+        reader_find(&r->files.reader, b->offset + batch_length(b->bytes), b->number + 1, &later))
         return false;
-    if (r->reader.n_blind > blind)
-        r->reader.err = -ERR_IO;
+    if (r->files.reader.n_blind > blind)
+        r->files.reader.err = -ERR_IO;
     return true;
 }
 
@@ -449,14 +286,14 @@ static bool side_is_torn(struct recovery *r, const struct batch *b, struct bytes
 /* A batch with a valid head at its place. False: the log ends here, torn. */
 static bool replay_batch(struct recovery *r, const struct batch *b, uint64_t limit)
 {
-    struct bytes records = reader_records(&r->reader, b);
+    struct bytes records = reader_records(&r->files.reader, b);
     r->version = MAX(r->version, b->version);
-    if (reader_whole(&r->reader, b)) {
+    if (reader_whole(&r->files.reader, b)) {
         struct batch next;
         const bool followed =
             limit != NO_LIMIT ||
             (b->version > WAL_VERSION_PLAIN &&
-             reader_head(&r->reader, b->offset + batch_length(b->bytes), &next) == BATCH_OK &&
+             reader_head(&r->files.reader, b->offset + batch_length(b->bytes), &next) == BATCH_OK &&
              next.number > b->number);
         if (side_is_torn(r, b, records, limit, followed))
             return end_torn(r, b, records);
@@ -465,10 +302,10 @@ static bool replay_batch(struct recovery *r, const struct batch *b, uint64_t lim
         return true;
     }
     bool last = is_last(r, b, limit);
-    bool heads_whole = reader_heads_whole(&r->reader, b);
-    bool unreadable = reader_unreadable(&r->reader, records);
+    bool heads_whole = reader_heads_whole(&r->files.reader, b);
+    bool unreadable = reader_unreadable(&r->files.reader, records);
     if (last && unreadable) {
-        r->reader.err = -ERR_IO; /* the error may pass, so nothing is given up for it */
+        r->files.reader.err = -ERR_IO; /* the error may pass, so nothing is given up for it */
         return true;
     }
     if (last)
@@ -485,17 +322,17 @@ static void replay_segment(struct recovery *r, uint64_t limit)
     uint64_t at = 0;
     bool torn = false;
     struct batch b;
-    while (at < r->reader.size && r->expected < limit && r->reader.err == 0) {
-        const unsigned blind = r->reader.n_blind;
-        if (reader_head(&r->reader, at, &b) == BATCH_OK && b.number == r->expected) {
+    while (at < r->files.reader.size && r->expected < limit && r->files.reader.err == 0) {
+        const unsigned blind = r->files.reader.n_blind;
+        if (reader_head(&r->files.reader, at, &b) == BATCH_OK && b.number == r->expected) {
             torn = !replay_batch(r, &b, limit);
             if (torn)
                 break;
             at += batch_length(b.bytes);
             continue;
         }
-        const bool found = reader_find(&r->reader, at, r->expected, &b) && b.number < limit;
-        if (r->reader.n_blind > blind)
+        const bool found = reader_find(&r->files.reader, at, r->expected, &b) && b.number < limit;
+        if (r->files.reader.n_blind > blind)
             skip(r, at, found ? b.number : limit);
         if (!found)
             break;
@@ -503,7 +340,7 @@ static void replay_segment(struct recovery *r, uint64_t limit)
             note_gap(r, at, b.number, true);
         at = b.offset;
     }
-    if (limit != NO_LIMIT && r->expected < limit && !next_in_use(r, r->file->seq)->lost)
+    if (limit != NO_LIMIT && r->expected < limit && !log_files_next_in_use(&r->files, r->file->seq)->lost)
         note_gap(r, at, limit, false);
     tell_rest(r, at, limit, torn);
 }
@@ -511,8 +348,8 @@ static void replay_segment(struct recovery *r, uint64_t limit)
 static uint64_t limit_of(const struct recovery *r, guint i)
 {
     uint64_t limit = NO_LIMIT;
-    for (guint k = i + 1; k < r->files->len; k++) {
-        const struct found *f = file_at(r, k);
+    for (guint k = i + 1; k < r->files.all->len; k++) {
+        const struct found *f = log_files_at(&r->files, k);
         if (f->in_use)
             limit = MIN(limit, f->first);
     }
@@ -523,8 +360,8 @@ static uint64_t limit_of(const struct recovery *r, guint i)
  * again; without one, it is lost. */
 static void begin_without_head(struct recovery *r, guint i)
 {
-    for (guint k = i + 1; k < r->files->len; k++)
-        if (file_at(r, k)->in_use && file_at(r, k)->headed) {
+    for (guint k = i + 1; k < r->files.all->len; k++)
+        if (log_files_at(&r->files, k)->in_use && log_files_at(&r->files, k)->headed) {
             replay_partial(&r->replay);
             return;
         }
@@ -543,14 +380,14 @@ static void keep_pending(struct recovery *r)
 
 static int replay_file(struct recovery *r, guint i)
 {
-    r->file = file_at(r, i);
+    r->file = log_files_at(&r->files, i);
     uint64_t limit = limit_of(r, i);
     tell_segment(r, r->file);
-    int err = open_reader(r, r->file->seq);
+    int err = log_files_open(&r->files, r->file->seq);
     if (err < 0)
         return err;
     r->segment = segment_create(r->file->seq);
-    r->segment->size = r->reader.size;
+    r->segment->size = r->files.reader.size;
     r->segment->first_number = r->file->headed ? r->file->first : 0;
     if (r->file->lost) {
         skip(r, 0, MIN(r->file->first, limit));
@@ -563,9 +400,9 @@ static int replay_file(struct recovery *r, guint i)
     replay_segment(r, limit);
     keep_pending(r);
     r->segment->written = r->segment->used;
-    r->segment->unreadable = r->reader.unreadable || r->reader.n_blind > 0 || r->file->lost;
+    r->segment->unreadable = r->files.reader.unreadable || r->files.reader.n_blind > 0 || r->file->lost;
     g_queue_push_tail(&r->pool->closed, TAKE(r->segment));
-    err = close_reader(r);
+    err = log_files_close(&r->files);
     return err < 0 ? err : r->side_err;
 }
 
@@ -574,8 +411,8 @@ static int replay_file(struct recovery *r, guint i)
 static int finish_writer(struct recovery *r, struct recovered *ret)
 {
     *ret = (struct recovered){.unused = g_array_new(FALSE, FALSE, sizeof(uint64_t))};
-    for (guint i = 0; i < r->files->len; i++) {
-        const struct found *f = file_at(r, i);
+    for (guint i = 0; i < r->files.all->len; i++) {
+        const struct found *f = log_files_at(&r->files, i);
         if (!f->in_use)
             g_array_append_val(ret->unused, f->seq);
     }
@@ -592,7 +429,7 @@ static int finish_writer(struct recovery *r, struct recovered *ret)
         return errmsg_set(r->msg, -ERR_IO, "in %s, %s, and votes or entries may lie there: %s",
                           r->pool->dir, r->skipped, err_text(ERR_IO));
     if (r->replay.unreadable_in > 0)
-        return segment_error(r, -ERR_IO, r->replay.unreadable_in);
+        return log_files_error(&r->files, -ERR_IO, r->replay.unreadable_in);
     /* Before the pages are judged: a record with bad ones must stay, or its damage would vanish. */
     int err = last_batch_again(r->pool, again ? r->pending_records : BYTES_NONE, r->pending_salt,
                                &r->replay, r->pending_followed, &ret->again, r->msg);
@@ -601,14 +438,12 @@ static int finish_writer(struct recovery *r, struct recovered *ret)
 
 static int run(struct recovery *r)
 {
-    int err = list_segments(r);
-    if (err == 0)
-        err = classify_all(r);
-    for (guint i = 0; err == 0 && i < r->files->len; i++) {
-        if (file_at(r, i)->in_use)
+    int err = log_files_find(&r->files);
+    for (guint i = 0; err == 0 && i < r->files.all->len; i++) {
+        if (log_files_at(&r->files, i)->in_use)
             err = replay_file(r, i);
         else
-            tell_segment(r, file_at(r, i));
+            tell_segment(r, log_files_at(&r->files, i));
     }
     return err;
 }
@@ -621,7 +456,7 @@ int wal_recover(struct segment_pool *pool, const struct wal_observer *o, enum re
         .observer = o,
         .mode = mode,
         .msg = msg,
-        .files = g_array_new(FALSE, FALSE, sizeof(struct found)),
+        .files = {pool, &r.replay, msg, g_array_new(FALSE, FALSE, sizeof(struct found))},
     };
     replay_init(&r.replay);
     r.replay.keeps_early = mode == RECOVER_BEFORE_DAMAGE;
@@ -638,15 +473,15 @@ int wal_recover(struct segment_pool *pool, const struct wal_observer *o, enum re
         recovered_finish(&writer);
     if (err == 0) {
         *ret_writer = writer;
-        *ret = (struct wal_recovery){.torn_tail = r.torn};
+        *ret = (struct wal_recovery){.torn_tail = r.files.torn};
         replay_result(&r.replay, ret);
     }
     segment_destroy(r.segment);
-    reader_finish(&r.reader);
+    reader_finish(&r.files.reader);
     enc_finish(&r.pending_copy);
     replay_finish(&r.replay);
     log_index_finish(&r.index);
     states_finish(&r.indexed);
-    g_array_free(r.files, TRUE);
+    g_array_free(r.files.all, TRUE);
     return err;
 }
