@@ -74,6 +74,7 @@ static int classify(struct log_files *l, struct found *file)
         file->unreadable = reader_unreadable(&l->reader, reader_records(&l->reader, &b));
         file->behind = file->heads_whole ? batch_length(b.bytes) : WAL_BLOCK;
     }
+    file->is_failing = l->reader.unreadable != NULL;
     err = log_files_close(l);
     if (err == 0 && v == BATCH_NEWER)
         err = errmsg_set(l->msg, -ERR_FORMAT,

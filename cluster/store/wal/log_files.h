@@ -14,6 +14,7 @@ struct found {
     bool heads_whole; /* of that batch, only the data of entries is bad */
     bool unreadable;  /* a block of that batch is, or one that was searched for a later batch */
     bool lost;        /* for that reason it is unknown how the file begins */
+    bool is_failing;  /* some block of it has given an error, needed or not */
     uint64_t first;
     uint64_t behind;      /* where a second batch would be, at the earliest */
     uint64_t size, holds; /* of another segment's head at its beginning, 0: none */

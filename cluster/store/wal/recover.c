@@ -400,7 +400,7 @@ static int replay_file(struct recovery *r, guint i)
     replay_segment(r, limit);
     keep_pending(r);
     r->segment->written = r->segment->used;
-    r->segment->unreadable = r->files.reader.unreadable || r->files.reader.n_blind > 0 || r->file->lost;
+    r->segment->unreadable = r->files.reader.unreadable || r->files.reader.n_blind > 0 || r->file->lost || r->file->is_failing;
     g_queue_push_tail(&r->pool->closed, TAKE(r->segment));
     err = log_files_close(&r->files);
     return err < 0 ? err : r->side_err;
