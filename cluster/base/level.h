@@ -69,6 +69,7 @@
 /* The results of a session that has timed out are kept, and its client may ask for them. Group 0 lists
  * the clients' certificates. Followers relay appends.
  * Mounts take turns at a row, and stamp an inode before they remove blocks beyond its size.
+ * A leader whose reads hang asks the voters whether theirs work.
  * A lock row lists its waiters. */
 #define LEVEL_9 9
 

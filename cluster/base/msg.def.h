@@ -161,6 +161,8 @@ enum refill_wish {
 #define PAGE_COPY_FIELDS(F, L) F(U32, gid) F(U64, ticket) F(U64, index) F(BYTES, pages) F(BYTES, bytes)
 /* To the leader of a group that moves (cluster/node/replica/move_verify.h). */
 #define STORE_VERIFIED_FIELDS(F, L) F(U32, gid) F(U64, applied) F(U8, is_repaired)
+/* From LEVEL_9 on (cluster/node/replica/read_hang.h): READ_PROBE, and its answer READS_WORK. */
+#define READ_PROBE_FIELDS(F, L) F(U32, gid)
 /* In the log (cluster/kv/lost/lost_inline.h). key: a client's. counter: its shard's, as the leader saw it. */
 #define ABANDON_FIELDS(F, L) F(BYTES, key) F(U64, counter)
 

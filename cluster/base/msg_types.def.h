@@ -44,6 +44,8 @@
     X(page_ask, 129, PAGE_ASK_FIELDS)                                                              \
     X(page_copy, 130, PAGE_COPY_FIELDS)                                                            \
     X(store_verified, 143, STORE_VERIFIED_FIELDS)                                                  \
+    X(read_probe, 137, READ_PROBE_FIELDS)                                                          \
+    X(reads_work, 138, READ_PROBE_FIELDS)                                                          \
     X(abandon, 144, ABANDON_FIELDS)                                                                \
     X(raft_batch, 34, RAFT_BATCH_FIELDS)                                                           \
     X(fetch, 40, FETCH_FIELDS)                                                                     \

@@ -191,6 +191,7 @@ struct node {
     uint64_t doubts_logged; /* damage.c: the log says so once n_logged is that much */
     char damage[400];       /* what is wrong with the log, found at this start */
     unsigned n_cleaning;    /* damage.c: jobs that remove a store that was put aside */
+    struct read_hang *read_hang;
     struct ballast ballast;
     bool low_space;         /* housekeeping found less free than the reserve */
     bool log_full;          /* a log write found no room and waits for it */

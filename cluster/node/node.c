@@ -59,6 +59,7 @@
 #include "cluster/node/serve.h"
 #include "cluster/node/session.h"
 #include "cluster/node/read_only_mounts.h"
+#include "cluster/node/replica/read_hang.h"
 #include "cluster/node/shard/bootstrap.h"
 #include "cluster/node/shard/export.h"
 #include "cluster/node/shard/import.h"
@@ -232,6 +233,7 @@ int node_create(const struct node_config *config, const struct node_env *env, st
     ballast_begin(n);
     settings_init(n);
     pace_init(n);
+    read_hang_init(n);
     saturation_init(n);
     err = peers_init(n, msg);
     if (err == 0)
@@ -272,6 +274,7 @@ void node_destroy(struct node *n)
     conns_finish(n);
     asks_finish(n);
     pace_finish(n);
+    read_hang_finish(n);
     saturation_finish(n);
     settings_finish(n);
     read_only_mounts_finish(n);
@@ -508,6 +511,7 @@ void node_tick(struct node *n)
         return;
     clocks_house(n);
     damage_house(n);
+    read_hang_house(n);
     inputs_house(n);
     drain_house(n);
     zone_house(n);

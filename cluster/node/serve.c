@@ -35,6 +35,7 @@
 #include "cluster/node/replica/snapshot.h"
 #include "cluster/node/scrub/walk.h"
 #include "cluster/node/read_only_mounts.h"
+#include "cluster/node/replica/read_hang.h"
 #include "cluster/node/shard/controller.h"
 #include "cluster/node/shard/export.h"
 #include "cluster/node/turn.h"
@@ -134,6 +135,8 @@ static const struct request_kind kinds[] = {
     {MSG_refill_offer, MAY(ROLE_NODE), true, serve_refill_offer},
     {MSG_page_ask, MAY(ROLE_NODE), true, serve_page_ask},
     {MSG_store_verified, MAY(ROLE_NODE), true, serve_store_verified},
+    {MSG_read_probe, MAY(ROLE_NODE), true, serve_read_probe},
+    {MSG_reads_work, MAY(ROLE_NODE), true, serve_reads_work},
     {MSG_page_copy, MAY(ROLE_NODE), true, serve_page_copy},
     {MSG_detour_ask, ANYONE, false, serve_detour_ask},
     {MSG_detour_offer, MAY(ROLE_NODE), true, serve_detour_offer},

@@ -18,6 +18,7 @@
 #include "cluster/node/member/zone.h"
 #include "cluster/node/replica/damage.h"
 #include "cluster/node/replica/group.h"
+#include "cluster/node/replica/read_hang.h"
 #include "cluster/node/replica/readiness.h"
 #include "cluster/node/replica/refill.h"
 #include "cluster/node/replica/snapshot.h"
@@ -289,6 +290,7 @@ static uint32_t fill_counters(struct node *n, struct counter *ret, uint32_t max)
     } all[] = {
         {"rounds", c->rounds},
         {"log_syncs", c->log_syncs},
+        {"read_hang_ms", read_hang_ms(n)},
         {"log_sync_us", c->log_sync_us},
         {"log_sync_bytes", c->log_sync_bytes},
         {"log_busy_percent", load.log_percent},

@@ -6,6 +6,7 @@
  *   slow    while it exists, each read of a table or page file takes 10 ms, any number at a time,
  *           and one that must not wait fails
  *   stuck   the same for page files, but reads wait until it is removed
+ *   stuck-PID  the same for one process
  *   hung-PID  syncs of that process wait until it is removed; those on its loop are only slow, so
  *           that the node goes on answering
  *   slow-sync  while it exists, each sync takes 10 ms longer
@@ -54,7 +55,9 @@ static bool has_suffix(int fd, const char *suffix)
 
 static bool is_stuck(int fd)
 {
-    return is_set("stuck") && has_suffix(fd, ".pages");
+    char name[32];
+    (void)snprintf(name, sizeof(name), "stuck-%d", getpid());
+    return (is_set("stuck") || is_set(name)) && has_suffix(fd, ".pages");
 }
 
 static bool waits(int fd)

@@ -6,6 +6,7 @@
 #include "cluster/node/member/records.h"
 #include "cluster/node/member/replicas.h"
 #include "cluster/node/part.h"
+#include "cluster/node/replica/read_hang.h"
 #include "cluster/node/replica/space.h"
 
 /* So long after a group came here this node does not ask for it again: a leadership that is lost
@@ -59,7 +60,7 @@ static uint32_t leader_spread_choose(const struct node *n, const struct kv_group
 
 static bool is_well(const struct node *n)
 {
-    return !n->left && !space_refuses(n) && clocks_off_ms(n) == 0 && !node_log_overdue(n) &&
+    return !n->left && !space_refuses(n) && clocks_off_ms(n) == 0 && !node_log_overdue(n) && read_hang_ms(n) == 0 &&
            (n->log_slow_at == 0 || n->now - n->log_slow_at >= ticks(n, SPREAD_CALM));
 }
 

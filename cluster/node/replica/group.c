@@ -15,6 +15,7 @@
 #include "cluster/node/replica/move_verify.h"
 #include "cluster/node/replica/pinned_view.h"
 #include "cluster/node/replica/loan.h"
+#include "cluster/node/replica/read_hang.h"
 #include "cluster/node/replica/rebuild.h"
 #include "cluster/node/replica/refill.h"
 #include "cluster/node/replica/snapshot.h"
@@ -304,7 +305,7 @@ static unsigned rank_of(const struct group *g, const struct raft_conf *conf)
 
 static bool others_should_lead(const struct node *n)
 {
-    return clocks_off_ms(n) != 0 || drain_has(n, n->config.id);
+    return clocks_off_ms(n) != 0 || drain_has(n, n->config.id) || read_hang_ms(n) > 0;
 }
 
 static bool is_candidate(const struct group *g)
@@ -419,7 +420,7 @@ static bool follows(const struct group *g)
 {
     struct raft_status s;
     raft_get_status(g->raft, &s);
-    return !group_is_paused(g) && !group_is_damaged(g) && s.leader != RAFT_NONE &&
+    return !group_is_paused(g) && !group_is_damaged(g) && read_hang_ms(g->node) == 0 && s.leader != RAFT_NONE &&
            s.leader != s.id && conf_has(raft_get_conf(g->raft), s.id);
 }
 

@@ -109,6 +109,7 @@ struct group {
     bool leader_seen;     /* since the start */
     uint64_t campaign_at; /* tick; 0: not due yet */
     uint64_t clock_again; /* tick: clocks.c does not hand over before */
+    uint64_t hang_again;  /* tick: nor does read_hang.c */
     bool gave_way;        /* led when the disk became nearly full (space.h), and handed over */
 
     uint64_t requests, requests_seen; /* since the start; at the last look */

@@ -17,6 +17,7 @@
 #include "cluster/base/fd.h"
 #include "cluster/store/pages/pages.h"
 #include "cluster/store/state/dir.h"
+#include "cluster/store/state/read_watch.h"
 
 #define PREFETCH_BYTES MIB(4)
 
@@ -94,7 +95,9 @@ static int posix_sync_dir(struct store_files *fs UNUSED, const char *dir)
 
 static int read_fully(int fd, uint8_t *p, size_t n, uint64_t offset)
 {
+    read_watch_begin();
     const int64_t got = fd_read_all_at(fd, p, n, offset);
+    read_watch_end();
     if (got < 0)
         return err_from_errno(errno);
     return (size_t)got < n ? -ERR_CORRUPT : 0;
@@ -115,7 +118,9 @@ static int posix_read(struct store_files *fs UNUSED, const char *path, void *p, 
 
 static int posix_open(struct store_files *fs UNUSED, const char *path, struct store_file **ret)
 {
+    read_watch_begin();
     int fd = open(path, O_RDONLY | O_CLOEXEC);
+    read_watch_end();
     if (fd < 0)
         return err_from_errno(errno);
     *ret = g_new(struct store_file, 1);

@@ -4,6 +4,7 @@
 #include "cluster/store/pages/pages.h"
 #include "cluster/store/state/dir.h"
 #include "cluster/store/state/image.h"
+#include "cluster/store/state/read_watch.h"
 #include "cluster/store/state/store_rocks.h"
 
 /* Enough to fill the queues of an array of disks. They are made as they are needed. */
@@ -122,6 +123,40 @@ static void maker_forget_read(struct store_maker *m, struct store_job *j)
     job_thread_forget(maker_of(m)->readers, j);
 }
 
+static uint64_t maker_oldest_read(struct store_maker *m UNUSED)
+{
+    return read_watch_oldest();
+}
+
+/* Of the first file with this suffix. One that is empty, or was removed just now, is no failure. */
+static int probe_file(struct store_files *fs, const char *dir, const char *suffix)
+{
+    g_autoptr(GDir) names = g_dir_open(dir, 0, NULL);
+    const char *name;
+    struct store_file *f;
+    char byte;
+    if (!names)
+        return -ERR_IO;
+    while ((name = g_dir_read_name(names)) && !g_str_has_suffix(name, suffix))
+        continue;
+    g_autofree char *path = name ? g_build_filename(dir, name, NULL) : NULL;
+    int err = path ? fs->open(fs, path, &f) : -ERR_NOT_FOUND;
+    if (err == 0) {
+        err = fs->read_at(f, &byte, 1, 0, FILE_READ_DISK);
+        fs->close(f);
+    }
+    return err == -ERR_NOT_FOUND || err == -ERR_CORRUPT ? 0 : err;
+}
+
+static int maker_probe(struct store_maker *m, const char *dir)
+{
+    static const char *const suffixes[] = {"CURRENT", ".sst", PAGE_FILE_SUFFIX};
+    int err = 0;
+    for (size_t i = 0; i < ARRAY_LEN(suffixes) && err == 0; i++)
+        err = probe_file(m->files, dir, suffixes[i]);
+    return err;
+}
+
 static void maker_poll(struct store_maker *m)
 {
     if (maker_of(m)->readers)
@@ -166,6 +201,8 @@ struct store_maker *store_rocks_maker_create(void)
         .submit = maker_submit,
         .submit_read = maker_submit_read,
         .forget_read = maker_forget_read,
+        .oldest_read = maker_oldest_read,
+        .probe = maker_probe,
         .poll = maker_poll,
         .drain = maker_drain,
         .free = maker_free,

@@ -12,6 +12,7 @@
 #include <sys/uio.h>
 #include <sys/vfs.h>
 #include <unistd.h>
+#include "cluster/store/state/read_watch.h"
 #include "cluster/store/state/rocks_error.h"
 #include "cluster/store/state/rocks_internals.h"
 #include "cluster/store/state/rocks_precheck.h"
@@ -48,6 +49,17 @@ class Opening
     const bool step;
 };
 
+struct Watched {
+    Watched()
+    {
+        read_watch_begin();
+    }
+    ~Watched()
+    {
+        read_watch_end();
+    }
+};
+
 IOStatus refuse()
 {
     refused = true;
@@ -67,6 +79,7 @@ IOStatus read_failure(const char *what, const std::string &path, int no)
 
 int open_to_read(const std::string &path)
 {
+    const Watched watched;
     return (int)TEMP_FAILURE_RETRY(open(path.c_str(), O_RDONLY | O_CLOEXEC));
 }
 
@@ -77,6 +90,7 @@ IOStatus read_fully(int fd, const std::string &path, uint64_t offset, size_t n,
     size_t done = 0;
     *result = rocksdb::Slice(scratch, 0);
     while (done < n) {
+        const Watched watched;
         const ssize_t got = pread(fd, scratch + done, n - done, (off_t)(offset + done));
         if (got == 0)
             break;
@@ -204,6 +218,7 @@ class Files final : public rocksdb::FileSystemWrapper
         if (no_wait)
             return refuse();
         const Opening opening;
+        const Watched watched;
         if (stat(path.c_str(), &st) < 0)
             return read_failure("stat ", path, errno);
         *ret = (uint64_t)st.st_size;
@@ -234,6 +249,7 @@ class Files final : public rocksdb::FileSystemWrapper
         const int fd = open_to_read(path);
         if (fd < 0)
             return read_failure("open ", path, errno);
+        const Watched watched;
         if (const char *part = path.ends_with(".sst") ? rocks_precheck_table(fd) : nullptr) {
             close(fd);
             return IOStatus::Corruption(path, std::string("damaged ") + part);

@@ -294,6 +294,10 @@ struct store_maker {
     /* Waits until such a job does not run; its `done` is not called. Drain leaves them alone: each
      * must have ended or be forgotten before its store is closed. */
     void (*forget_read)(struct store_maker *m, struct store_job *j);
+    /* Identifies the oldest read of a file that waits for the disk; 0: none does. NULL: none ever does. */
+    uint64_t (*oldest_read)(struct store_maker *m);
+    /* (job) Reads a little of the store in `dir` from the disk, past the caches. NULL: that works. */
+    int (*probe)(struct store_maker *m, const char *dir);
     /* Calls what is done: jobs, reads and flushes. */
     void (*poll)(struct store_maker *m);
     /* Before the owner ends: waits for the work under way, gives up what has not begun, calls all

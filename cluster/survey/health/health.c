@@ -167,6 +167,13 @@ static void judge_node(const struct health_view *v, const struct status_node *n,
     bool stops = stops_writes(v->groups, n);
     if (stops || !has_finding(causes, n->node, "disk-full"))
         judge_disk(n, stops, ret);
+    const uint64_t hang_s = status_counter(n->reply, "read_hang_ms", 0) / 1000;
+    if (hang_s > 0)
+        findings_add(
+            ret, HEALTH_DEGRADED, "reads-hang", n->node,
+            "n%u: its disk has not answered a read for %" PRIu64
+            " s; check the disk of its data directory, and if that is broken, kill raftfsd",
+            n->node, hang_s);
     uint64_t log_ms = status_counter(n->reply, "log_sync_us", 0) / 1000;
     if (log_ms >= SLOW_LOG_MS + status_counter(n->reply, "log_sync_bytes", 0) / SLOW_BYTES_PER_MS)
         findings_add(ret, HEALTH_DEGRADED, "slow-disk", n->node,

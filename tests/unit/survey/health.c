@@ -221,6 +221,15 @@ TEST(a_node_that_repairs_a_page_makes_the_cluster_degraded)
               "check its disk\n");
 }
 
+TEST(a_disk_whose_reads_hang_is_named)
+{
+    struct play p;
+    begin(&p);
+    p.counters[1][3] = (struct counter){bytes_str("read_hang_ms"), 12000};
+    finds(&p, "degraded\nn2: its disk has not answered a read for 12 s; check the disk of its data "
+              "directory, and if that is broken, kill raftfsd\n");
+}
+
 TEST(lost_data_is_one_finding_for_all_nodes)
 {
     struct play p;
@@ -306,4 +315,4 @@ T_MAIN(T(a_refused_node_is_to_be_replaced),
        T(each_older_mount_is_named_once_with_the_way_to_upgrade_it),
        T(an_older_node_that_tells_less_is_well),
        T(a_node_that_repairs_a_page_makes_the_cluster_degraded),
-       T(lost_data_is_one_finding_for_all_nodes))
+       T(a_disk_whose_reads_hang_is_named), T(lost_data_is_one_finding_for_all_nodes))

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <sys/syscall.h>
 #include <unistd.h>
+#include "cluster/store/state/read_watch.h"
 #include "cluster/store/state/rocks_error.h"
 #include "tests/unit/store/state/disk_store.h"
 
@@ -14,7 +15,8 @@
 
 static const char *_Atomic bad_files; /* a pattern; NULL: none */
 static _Atomic int bad_errno;
-static _Atomic off_t bad_below; /* the offset from which reads work */
+static _Atomic off_t bad_below;  /* the offset from which reads work */
+static _Atomic bool was_watched; /* the last read that failed */
 
 static void fail_reads(const char *pattern, off_t below, int no)
 {
@@ -31,6 +33,7 @@ ssize_t pread(int fd, void *p, size_t n, off_t at)
     g_autofree char *path = pattern && at < bad_below ? g_file_read_link(link, NULL) : NULL;
     if (!path || fnmatch(pattern, path, 0) != 0)
         return syscall(SYS_pread64, fd, p, n, at);
+    was_watched = read_watch_oldest() != 0;
     errno = bad_errno;
     return -1;
 }
@@ -132,7 +135,28 @@ TEST(a_compaction_that_meets_a_bad_sector_has_met_damage)
     s->ops->close(s);
 }
 
+TEST(a_read_of_a_table_is_watched_while_it_waits)
+{
+    was_watched = false;
+    T_ERR(ERR_CORRUPT, get_with_error("s", EIO));
+    assert_true(was_watched);
+    assert_int_equal(read_watch_oldest(), 0);
+}
+
+TEST(a_probe_reads_a_table)
+{
+    struct store_maker *m = store_rocks_maker_create();
+    const char *dir = filled("s");
+    T_OK(m->probe(m, dir));
+    was_watched = false;
+    fail_reads("*.sst", 1, EIO);
+    T_ERR(ERR_IO, m->probe(m, dir));
+    assert_true(was_watched);
+    store_maker_destroy(m);
+}
+
 T_MAIN(T(a_bad_sector_in_a_table_is_damage_as_long_as_it_lasts), T(a_lack_of_memory_is_no_damage),
        T(the_name_of_the_directory_changes_no_code),
        T(an_opening_that_fails_by_read_errors_loses_nothing),
+       T(a_read_of_a_table_is_watched_while_it_waits), T(a_probe_reads_a_table),
        T(a_compaction_that_meets_a_bad_sector_has_met_damage))
