@@ -125,7 +125,7 @@ static void check_suspicion(struct sim_node *sn, uint32_t gid, const struct raft
  * repair must not hide a log that was cut too far. */
 static void check_stateless(struct sim_node *sn, uint32_t gid, const struct raft_status *st)
 {
-    const bool had_bad_store = sn->had_rot[gid] || (sn->tables.ever >> gid & 1);
+    const bool had_bad_store = node_group(sn->node, gid)->store_unopened || sn->had_rot[gid] || (sn->tables.ever >> gid & 1);
     CHECK(sn->sim, had_bad_store || sn->damaged || sn->dropped[gid],
           "node %u, group %u: its store is behind the start of its log, and was not damaged",
           sn->id, gid);

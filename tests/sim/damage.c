@@ -210,6 +210,19 @@ bool damage_log(struct sim_node *sn)
     return any;
 }
 
+void damage_log_sector(struct sim_node *sn)
+{
+    struct rng *r = &sn->sim->disk_rng;
+    g_autoptr(GArray) places = places_of(sn);
+    if (places->len == 0)
+        return;
+    const struct place *p = some_place(r, places);
+    const uint64_t at = p->at + some_sector(r, p->n);
+    g_autofree char *path = segment_path(LOG_DIR, p->seq);
+    sim_disk_break_sector(sn->disk, path, at);
+    trace_line(sn->sim, "FAULT n%u: %s cannot be read at %" G_GUINT64_FORMAT, sn->id, path, at);
+}
+
 void damage_state(struct sim_node *sn)
 {
     struct store_maker *stores = sn->mem_stores;

@@ -145,12 +145,26 @@ static void op_close(struct disk_file *file)
     f->inode = NULL;
 }
 
+static bool has_bad_sector(const struct inode *i, uint64_t from, uint64_t to)
+{
+    return i->has_bad_sector && from <= i->bad_at && i->bad_at < to;
+}
+
+static bool read_fails(struct sim_disk *d, const struct inode *i, size_t n, uint64_t off)
+{
+    const bool failed =
+        d->node->inside && (has_bad_sector(i, off, off + n) ||
+                            (d->fail_reads && rng_below(&d->node->sim->disk_rng, d->fail_reads) == 0));
+    d->failed |= failed;
+    return failed;
+}
+
 static int64_t op_read(struct disk_file *file, void *p, size_t n, uint64_t off)
 {
     const struct sim_file *f = file_of(file);
     const GByteArray *a = f->inode->cache;
     struct sim_disk *d = disk_of(file->disk);
-    if (fails(d))
+    if (fails(d) || read_fails(d, f->inode, n, off))
         return -ERR_IO;
     if (off >= a->len)
         return 0;
@@ -178,6 +192,7 @@ static int op_write(struct disk_file *file, const struct iovec *iov, int n, uint
     if ((power || failed) && end > off)
         end = off + rng_below(&d->node->sim->disk_rng, end - off + 1);
     inode_write(i, iov, n, off, end);
+    i->has_bad_sector &= !has_bad_sector(i, off, end);
     if (d->rate > 0)
         d->busy_until = MAX(d->busy_until, d->node->sim->now) + SEC(end - off) / d->rate;
     if (power)
@@ -614,6 +629,24 @@ uint8_t *sim_disk_durable(struct sim_disk *d, const char *path)
 {
     struct inode *i = g_hash_table_lookup(d->durable, path);
     return i ? i->disk->data.p : NULL;
+}
+
+void sim_disk_break_sector(struct sim_disk *d, const char *path, uint64_t at)
+{
+    struct inode *i = g_hash_table_lookup(d->names, path);
+    i->has_bad_sector = true;
+    i->bad_at = at;
+}
+
+static void mend_sector(gpointer path, gpointer inode, gpointer arg)
+{
+    ((struct inode *)inode)->has_bad_sector = false;
+}
+
+void sim_disk_mend_sectors(struct sim_disk *d)
+{
+    g_hash_table_foreach(d->names, mend_sector, NULL);
+    g_hash_table_foreach(d->durable, mend_sector, NULL);
 }
 
 void sim_disk_lose(struct sim_disk *d, const char *path)

@@ -9,7 +9,7 @@
  * each name that was made, moved or removed since its directory's last sync. After a failed sync
  * the written pages count as clean: readable, never to be durable. Any
  * call may fail once; the power may go in the middle of any write, before any other change of the
- * disk.
+ * disk. Reads may fail at random for a while, or always at one sector.
  */
 #pragma once
 
@@ -34,6 +34,7 @@ struct sim_disk {
     uint64_t size; /* all of it is free unless `full`; 0: it tells no size, and has 1 GiB free */
     unsigned fail_sync_in;  /* the n-th sync from now fails; 0: none */
     unsigned fail_op_in;    /* the same of any other call that may */
+    unsigned fail_reads;    /* one in so many reads fails; 0: none */
     unsigned crash_sync_in; /* the power goes during the n-th sync from now; 0: never */
     unsigned crash_op_in;   /* the same of a write or another change */
     bool failed;            /* a call has failed since the node started */
@@ -51,6 +52,9 @@ void sim_disk_peace(struct sim_disk *d); /* no fault is to come */
  * start shall see it. */
 uint8_t *sim_disk_durable(struct sim_disk *d, const char *path);
 void sim_disk_forget_cache(struct sim_disk *d);
+/* Reads of this byte fail, until it is written or the disk's sectors are mended. */
+void sim_disk_break_sector(struct sim_disk *d, const char *path, uint64_t at);
+void sim_disk_mend_sectors(struct sim_disk *d);
 /* A file is gone, or two have changed their places. */
 void sim_disk_lose(struct sim_disk *d, const char *path);
 void sim_disk_swap(struct sim_disk *d, const char *a, const char *b);

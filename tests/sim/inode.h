@@ -17,6 +17,8 @@ struct inode {
     GByteArray *cache;
     struct store_file *disk; /* what is durable; the stores may link it (side_files.h) */
     GPtrArray *writes;       /* struct dirty, in order: not durable yet */
+    bool has_bad_sector;     /* at `bad_at`, until that is written */
+    uint64_t bad_at;
     bool is_side_file;
     size_t uncached; /* of a side file: so many bytes at its start are read from `disk` */
 };

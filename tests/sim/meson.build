@@ -70,6 +70,10 @@ test('sim-bad-sector',
   executable('bad_sector', 'bad_sector.c',
     include_directories: root, implicit_include_directories: false, dependencies: [draw_dep, sim_dep]),
   suite: 'sim', timeout: 300)
+test('sim-read-errors',
+  executable('read_errors', 'read_errors.c',
+    include_directories: root, implicit_include_directories: false, dependencies: [draw_dep, sim_dep]),
+  suite: 'sim', timeout: 300)
 test('sim-linear',
   executable('sim-linear', 'linear_test.c', 'linear.c', 'model.c', 'hash.c',
     include_directories: root, implicit_include_directories: false, dependencies: [t_dep, base_dep]),

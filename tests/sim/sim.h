@@ -215,6 +215,7 @@ struct sim_node {
     bool log_was_damaged;     /* ever, the archive included: a read of it may fail */
     uint64_t archived_before; /* the newest archived segment when this life began */
     bool state_bad;    /* its state store cannot be opened */
+    bool opens_fail;   /* nor can any other, for a while */
     bool told;         /* that it was removed: it has ended, for good */
     bool leaving;      /* node_leave was called; then it is down for so long */
     uint64_t leave_down;
@@ -491,6 +492,7 @@ bool check_has_led(const struct sim *s, unsigned node, raft_term since);
 /* Of a node that has lost its power. False: there is nothing to damage. */
 bool damage_log(struct sim_node *sn);
 void damage_state(struct sim_node *sn);
+void damage_log_sector(struct sim_node *sn); /* a block of some batch becomes unreadable */
 
 /* --- pages.c --- */
 

@@ -289,6 +289,8 @@ static int maker_open(struct store_maker *m, const char *dir, struct store **ret
     static struct store_ops ops;
     struct sim_node *sn = owner_of(m);
     struct store *real;
+    if (sn->opens_fail)
+        return errmsg_set(msg, -ERR_CORRUPT, "a file of the store cannot be read");
     if (g_str_has_suffix(dir, ".recv"))
         return open_received(sn, dir, ret, msg);
     uint32_t gid = gid_of(dir);
