@@ -18,8 +18,8 @@
 /* At most so many times log_keep_bytes are held for a member that answers, but lags. */
 #define LAG_TIMES_MAX 16
 #define IDLE_TICKS    TICKS(10000)
-/* A second that adds less than this part to the unflushed log counts as idle. Else the nodes' own
- * occasional entries would put off the flush of all that clients wrote before. */
+/* A second counts as idle if it logs less than this part of the busiest one since the last flush.
+ * Else the nodes' own occasional entries would put off the flush of all that clients wrote before. */
 #define IDLE_PART 100
 
 void compact_applied(struct group *g, uint64_t payload)
@@ -72,7 +72,8 @@ static void flush_start(struct group *g)
     g->flush_index = g->applied;
     g->flush_term = g->applied_term;
     g->flush_time = g->applied_time;
-    g->bytes_flushed = g->bytes_applied;
+    g->bytes_flushed = g->bytes_housed = g->bytes_applied;
+    g->bytes_peak = 0;
     g->node->counters.flushes++;
     int err = kv_settle(g->kv);
     if (err < 0)
@@ -204,7 +205,8 @@ static void flush_if_idle(struct group *g)
 {
     const uint64_t fresh = g->bytes_applied - g->bytes_housed;
     g->bytes_housed = g->bytes_applied;
-    if (g->applied <= g->flushed || fresh > (g->bytes_applied - g->bytes_flushed) / IDLE_PART)
+    g->bytes_peak = MAX(g->bytes_peak, fresh);
+    if (g->applied <= g->flushed || fresh > g->bytes_peak / IDLE_PART)
         g->busy_at = g->node->now;
     else if (!g->flushing && !g->flush_wanted && g->node->now - g->busy_at >= IDLE_TICKS)
         group_want_flush(g);
@@ -264,7 +266,8 @@ void compact_reset(struct group *g)
 {
     g_queue_clear_full(&g->marks, g_free);
     g_queue_init(&g->marks);
-    g->bytes_flushed = g->bytes_applied;
+    g->bytes_flushed = g->bytes_housed = g->bytes_applied;
+    g->bytes_peak = 0;
     g->flushed = g->applied;
     g->flush_wanted = false;
 }

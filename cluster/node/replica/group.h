@@ -186,6 +186,7 @@ struct group {
     uint64_t flush_time;
     uint64_t busy_at;                      /* tick of the last second that was not idle */
     uint64_t bytes_housed;                 /* bytes_applied a second ago */
+    uint64_t bytes_peak;                   /* of the busiest second since the last flush */
     uint64_t bytes_applied, bytes_flushed; /* payload since start; when the last flush began */
     GQueue marks;                          /* struct log_mark, oldest first */
     uint64_t state_bytes, state_bytes_until; /* catchup.c: the store's size; good until this tick */

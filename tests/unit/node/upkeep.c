@@ -193,7 +193,7 @@ TEST(a_group_that_is_written_every_few_seconds_is_not_idle)
     struct cluster *c = start(1, &k, &me);
     cluster_run(c, TICKS(2000));
     const uint64_t flushes = c->nodes[0].node->counters.flushes;
-    for (unsigned seq = 1; seq <= 8; seq++) {
+    for (unsigned seq = 1; seq <= 150; seq++) {
         assert_int_equal(client_put(k, me, seq, "a", "x"), 0);
         cluster_run(c, TICKS(3000));
     }
