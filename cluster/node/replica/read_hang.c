@@ -9,6 +9,7 @@
 #include "cluster/raft/quorum.h"
 
 #define PROBE_MS        3000 /* a probe that takes longer proves nothing */
+#define RECOVERY_MS     5000 /* without a slow read; one look may fall between two of them */
 #define HAND_OVER_AGAIN 4    /* election time-outs */
 
 /* It may outlive the replica. */
@@ -22,7 +23,9 @@ struct probe {
 };
 
 struct read_hang {
-    uint64_t read, since; /* the oldest one under way, or 0; the tick at which it was first seen */
+    uint64_t read;    /* the oldest one under way, or 0 */
+    uint64_t since;   /* the tick at which that was first seen; in a hang, the read that began it */
+    uint64_t slow_at; /* the last tick at which a read had been under way for a second */
     bool hangs;
     GPtrArray *probes; /* under way; one for each group at most */
 };
@@ -105,7 +108,7 @@ static void probe_done(struct store_job *j)
     const struct read_hang *h = n->read_hang;
     const struct msg_reads_work m = {p->gid};
     /* Another read may be on its way to counting as hung. */
-    const uint64_t oldest = h->read != 0 ? MIN(h->since, p->began) : p->began;
+    const uint64_t oldest = h->read != 0 || h->hangs ? MIN(h->since, p->began) : p->began;
     if (p->err == 0 && n->now - oldest <= TICKS(PROBE_MS) && !n->ending)
         CONN_ANSWER(n, p->token, reads_work, 0, &m);
     g_ptr_array_remove_fast(h->probes, p);
@@ -151,15 +154,19 @@ void read_hang_house(struct node *n)
     struct read_hang *h = n->read_hang;
     struct store_maker *stores = n->env.stores;
     const uint64_t read = stores->oldest_read ? stores->oldest_read(stores) : 0;
-    if (read != h->read)
-        h->since = n->now;
+    const bool is_slow = read != 0 && read == h->read;
     h->read = read;
-    const bool hangs = read != 0 && n->now - h->since >= TICKS(READ_HANG_MS);
+    if (is_slow)
+        h->slow_at = n->now;
+    const bool hangs = h->hangs ? n->now - h->slow_at < TICKS(RECOVERY_MS)
+                                : is_slow && n->now - h->since >= TICKS(READ_HANG_MS);
+    if (!hangs && !is_slow)
+        h->since = n->now;
     if (hangs && !h->hangs)
         node_log(n, LOG_ERROR, "reads-hang: a read in %s has waited for %d s; check the disk",
                  n->config.data_dir, READ_HANG_MS / 1000);
     if (!hangs && h->hangs)
-        node_log(n, LOG_INFO, "reads-resume: the read in %s has ended", n->config.data_dir);
+        node_log(n, LOG_INFO, "reads-resume: reads in %s are answered again", n->config.data_dir);
     h->hangs = hangs;
     table_each(n, ask_voters);
 }

@@ -3,8 +3,9 @@
  * read_hang.h - a node whose disk does not answer reads.
  *
  * Its log may still be written, and an idle group writes none, so Raft notices nothing. Reads *hang* once
- * a single read of a store's file has waited for READ_HANG_MS. Meanwhile the node serves no reads as a
- * follower, does not seek to lead, and says so in its status.
+ * a single read of a store's file has waited for READ_HANG_MS, and until for 5 s none has waited for a
+ * second: a disk that times out one read after the other is not well. Meanwhile the node serves no reads as
+ * a follower, does not seek to lead, and says so in its status.
  *
  *   a leader whose reads hang           each voter that has caught up
  *   READ_PROBE, every second         -> reads a little from its own disk
@@ -24,7 +25,7 @@
 void read_hang_init(struct node *n);
 void read_hang_finish(struct node *n);
 void read_hang_house(struct node *n);
-/* For how long that read has waited; 0: reads do not hang. */
+/* For how long reads have hung; 0: they do not. */
 uint64_t read_hang_ms(const struct node *n);
 
 int serve_read_probe(struct conn *c, uint64_t id, struct bytes body);

@@ -16,6 +16,12 @@ static uint64_t always_another(struct store_maker *m)
     return ++read;
 }
 
+static uint64_t each_times_out(struct store_maker *m)
+{
+    static uint64_t looks;
+    return 1 + looks++ / 30;
+}
+
 static int probe_fails(struct store_maker *m, const char *dir)
 {
     return -ERR_IO;
@@ -84,9 +90,21 @@ TEST(the_status_tells_of_a_hang_as_long_as_it_lasts)
     struct scene *s = leader_hangs(three());
     cluster_run(s->c, NOTICED);
     assert_true(cluster_counter(s->c, s->leader, "read_hang_ms") >= READ_HANG_MS);
-    stores_of(s, s->leader)->oldest_read = NULL;
-    cluster_run(s->c, HOUSE_TICKS);
+    stores_of(s, s->leader)->oldest_read = always_another;
+    cluster_run(s->c, NOTICED);
     assert_int_equal(cluster_counter(s->c, s->leader, "read_hang_ms"), 0);
+    cluster_destroy(s->c);
+}
+
+TEST(a_disk_that_times_out_each_read_never_looks_well)
+{
+    struct scene *s = three();
+    stores_of(s, s->a)->oldest_read = each_times_out;
+    cluster_run(s->c, NOTICED);
+    for (unsigned i = 0; i < 60; i++) {
+        assert_true(read_hang_ms(s->c->nodes[s->a - 1].node) >= READ_HANG_MS);
+        cluster_run(s->c, HOUSE_TICKS);
+    }
     cluster_destroy(s->c);
 }
 
@@ -103,4 +121,5 @@ T_MAIN(T(a_leader_whose_reads_hang_hands_over_to_the_voter_whose_reads_work),
        T(it_leads_on_if_no_voter_can_read), T(it_leads_on_if_other_reads_of_the_voters_hang),
        T(it_leads_on_among_older_nodes), T(a_busy_disk_causes_no_hand_over),
        T(the_status_tells_of_a_hang_as_long_as_it_lasts),
+       T(a_disk_that_times_out_each_read_never_looks_well),
        T(a_follower_whose_reads_hang_sends_readers_to_the_leader))
