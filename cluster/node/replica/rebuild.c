@@ -169,6 +169,19 @@ static void tell(const struct rebuild *r)
              "rebuild gid=%u: the replica begins anew with %s", g->gid, texts[r->with]);
 }
 
+static bool retries_unopened(const struct rebuild *r)
+{
+    return r->with == REBUILD_OWN && r->group->store_unopened;
+}
+
+/* A failing disk gives errors of all kinds, and the node has done without this store so far. */
+static bool is_unopened(const struct rebuild *r)
+{
+    if (retries_unopened(r))
+        return r->open_err < 0 && r->open_err != -ERR_WRONG_CLUSTER;
+    return r->open_err == -ERR_CORRUPT;
+}
+
 static void replace_replica(struct rebuild *r)
 {
     struct group *old = r->group, *g = NULL;
@@ -194,7 +207,7 @@ static void replace_replica(struct rebuild *r)
         .store = TAKE(r->store),
         .kv = TAKE(r->kv),
         .damaged = group_is_damaged(old) && !old->store_unopened,
-        .unopened = r->open_err == -ERR_CORRUPT ? r->open_msg.text : NULL,
+        .unopened = is_unopened(r) ? r->open_msg.text : NULL,
     };
     int err = group_open(n, w.gid, &w, &origin, &g, &msg);
     g_free(w.entries);
@@ -225,7 +238,9 @@ static bool may_go_on(const struct rebuild *r)
     struct node *n = g->node;
     /* A new replica begins with the members in its row. */
     bool has_row = g->gid == 0 || kv_group(node_group(n, 0)->kv, g->gid);
-    bool has_room = r->with == REBUILD_EMPTY || r->step == REBUILD_OPENS || space_for_flush(n);
+    /* A retry may fail for lack of room. If it waited, the replica could not be dropped. */
+    bool has_room = r->with == REBUILD_EMPTY || retries_unopened(r) || r->step == REBUILD_OPENS ||
+                    space_for_flush(n);
     return has_row && has_room && n->n_cleaning == 0 && replica_is_unused(g);
 }
 

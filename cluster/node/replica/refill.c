@@ -344,6 +344,8 @@ static bool log_can_fill(const struct group *g)
 {
     struct raft_status s;
     raft_get_status(g->raft, &s);
+    if (g->store_unopened && s.last == 0)
+        return false; /* the log may be lost, and the store all that is left */
     return s.first == 1 && !s.suspect && g->node->now >= g->refill->replay_at &&
            !damage_is_alone(g);
 }

@@ -158,9 +158,62 @@ TEST(a_store_that_does_not_open_makes_room_only_for_a_verified_state)
     cluster_destroy(s->c);
 }
 
+static int open_finds_no_space(struct store_maker *m, const char *dir, struct store **ret,
+                               struct errmsg *msg)
+{
+    return errmsg_set(msg, -ERR_NO_SPACE, "a write has failed");
+}
+
+TEST(a_retry_that_fails_in_another_way_ends_no_node)
+{
+    struct scene *s = none_opens();
+    set_open(s, s->a, open_finds_no_space);
+    cluster_run(s->c, RETRIES);
+    assert_true(cluster_logged(s->c, s->a, "a write has failed"));
+    errors_pass(s);
+    cluster_run(s->c, RETRIES / 2);
+    assert_all_whole(s);
+}
+
+static int no_room(struct disk *d, const char *path, uint64_t *ret)
+{
+    *ret = 0;
+    return 0;
+}
+
+TEST(a_retry_does_not_wait_for_room)
+{
+    struct scene *s = none_opens();
+    s->c->nodes[s->a - 1].disk_ops.free_bytes = no_room;
+    cluster_run(s->c, RETRIES);
+    assert_true(cluster_logged(s->c, s->a, "begins anew with the state store that it has"));
+    cluster_destroy(s->c);
+}
+
+TEST(an_empty_log_does_not_replace_a_store_that_does_not_open)
+{
+    struct scene *s = three();
+    cluster_cut_off(s->c, s->a, true);
+    struct wal *log = s->c->nodes[s->a - 1].node->wal;
+    rebuild_halt(replica(s, s->a));
+    wal_start(log, 0, 0, 0, 0, true);
+    node_log_ticket(s->c->nodes[s->a - 1].node, replica(s, s->a), 0);
+    cluster_run(s->c, 10);
+    restart_with(s, s->a, open_fails);
+    cluster_cut_off(s->c, s->a, true);
+    assert_int_equal(cluster_status(s->c, s->a).last, 0);
+    assert_false(cluster_status(s->c, s->a).suspect);
+    cluster_run(s->c, RETRIES);
+    errors_pass(s);
+    assert_true(has_state(s, s->a, "groups/0"));
+    cluster_destroy(s->c);
+}
+
 T_MAIN(T(read_errors_on_all_nodes_pass_without_a_restart),
        T(restarts_during_the_errors_lose_no_store), T(stores_that_fail_while_they_run_come_back),
        T(a_store_that_opens_again_needs_no_repair), T(a_store_that_never_opens_is_replaced),
        T(a_store_that_opens_again_behind_its_log_is_not_used),
+       T(a_retry_that_fails_in_another_way_ends_no_node), T(a_retry_does_not_wait_for_room),
+       T(an_empty_log_does_not_replace_a_store_that_does_not_open),
        T(a_store_that_differed_is_never_tried_again),
        T(a_store_that_does_not_open_makes_room_only_for_a_verified_state))
