@@ -121,11 +121,12 @@ static int copy_best_replica(struct rescuer *r, uint32_t gid, bool *ret_from_asi
     g_autofree char *own = g_strdup_printf("%s/groups/%" PRIu32, r->from, gid);
     g_autofree char *aside = g_strconcat(own, ".damaged", NULL);
     int err = copy_replica(r, gid, own, msg);
-    const uint64_t reached = err == 0 ? r->all[r->n].index : 0;
-    bool from_aside = (err == 0 || is_unreadable(err)) && applied_in(aside) > reached;
+    const bool own_opens = err == 0;
+    const uint64_t reached = own_opens ? r->all[r->n].index : 0;
+    bool from_aside = (own_opens || is_unreadable(err)) && applied_in(aside) > reached;
     if (from_aside)
         err = copy_replica(r, gid, aside, msg);
-    if (from_aside && is_unreadable(err)) {
+    if (from_aside && err < 0 && (own_opens || is_unreadable(err))) {
         from_aside = false;
         err = copy_replica(r, gid, own, msg);
     }

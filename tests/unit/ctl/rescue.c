@@ -184,6 +184,22 @@ TEST(a_store_that_was_put_aside_is_used_if_the_log_cannot_fill_an_empty_one)
     cluster_destroy(c);
 }
 
+TEST(a_store_that_was_put_aside_and_does_not_open_stops_no_rescue)
+{
+    struct rescue_report r;
+    struct cluster *c = filled();
+    struct node *n = c->nodes[0].node;
+    const unsigned behind = node_group(n, 1)->applied < node_group(n, 0)->applied;
+    flush_at_node_1(c, !behind);
+    assert_true(node_group(n, !behind)->flushed > node_group(n, behind)->applied);
+    cluster_kill(c, 1);
+    t_shell("cd %s/groups && cp -r %u %u.damaged", c->nodes[0].dir, (unsigned)!behind, behind);
+    c = rescued(c, &r);
+    assert_false(r.groups[behind].from_aside);
+    holds_in_each(c, "before");
+    cluster_destroy(c);
+}
+
 /* --- replicas that lag by different amounts --------------------------------------------------- */
 
 static void lead(struct cluster *c, unsigned gid, unsigned to)
@@ -588,6 +604,7 @@ T_MAIN(T(all_that_one_node_has_is_served_again), T(sessions_of_before_are_over_a
        T(a_store_that_was_put_aside_is_used_if_there_is_no_other),
        T(a_store_that_was_put_aside_is_not_used_beside_one_that_is_as_new),
        T(a_store_that_was_put_aside_is_used_if_the_log_cannot_fill_an_empty_one),
+       T(a_store_that_was_put_aside_and_does_not_open_stops_no_rescue),
        T(a_shard_is_found_though_group_0_has_not_heard_of_its_move),
        T(a_shard_is_found_with_its_old_group_though_only_group_0_has_heard_of_its_move),
        T(a_shard_can_move_though_group_0_has_not_heard_that_it_went_and_came_back),
