@@ -75,6 +75,7 @@ IOStatus read_failure(const char *what, const std::string &path, int no)
 {
     const std::string where = what + path, why = with_code(strerror(no), rocks_read_code(no));
     return no == ENOENT ? IOStatus::PathNotFound(where, why) : IOStatus::IOError(where, why);
+    /* NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): the status owns its message */
 }
 
 int open_to_read(const std::string &path)
