@@ -52,11 +52,12 @@ static int append_once(struct vnode *vn, struct inode *n, const struct buffer *b
     return 0;
 }
 
-/* Records whether another mount has changed the file since the last append here. at: its row before this one. */
-static void detect_sharing(struct vnode *vn, const struct inode *at)
+/* Records whether another mount has changed the file since the last append here, or during this one. at: its row
+ * before this one. */
+static void detect_sharing(struct vnode *vn, const struct inode *at, bool has_lost)
 {
     pthread_mutex_lock(&vn->lock);
-    if (vn->appended && at->data_version > vn->own_version)
+    if (vn->appended ? at->data_version > vn->own_version : has_lost)
         vn->shared_ns = clock_mono_ns();
     pthread_mutex_unlock(&vn->lock);
 }
@@ -97,7 +98,7 @@ int append_claimed(struct vnode *vn, const struct buffer *b)
             rc = -EFBIG;
         if (rc)
             break;
-        detect_sharing(vn, &at);
+        detect_sharing(vn, &at, tries > 0);
         for (unsigned i = 0; i < buffer_count(b); i++)
             buffer_write(&placed, buffer_at(b, i)->data, buffer_at(b, i)->len,
                          at.size + buffer_at(b, i)->off);

@@ -245,8 +245,8 @@ static int overlap(struct vnode *vn, struct inode *n, struct block_writer *w, un
 
 /* A flush of `flushing`, up to its last transaction. */
 struct attempt {
-    bool one;      /* that transaction takes all blocks along */
-    bool overlaps; /* the next buffer may be taken meanwhile */
+    bool one;                 /* that transaction takes all blocks along */
+    bool overlaps;            /* the next buffer may be taken meanwhile */
     struct inode cleaned;     /* for clean_tail_once */
     struct inode basis;       /* under which all before that transaction was done; or zeroed */
     struct block_count count; /* of the blocks that were sent */
@@ -331,7 +331,8 @@ static int store_buffer(struct vnode *vn, const struct buffer *b, bool complete)
             if (complete)
                 choose_place(vn->v, &n, b);
             a.one = (tries == 0 && one) || fits_one(vn->v, &n, b);
-            a.overlaps = tries == 0; /* a loss in `overlap` costs all blocks, so it must not recur */
+            a.overlaps =
+                tries == 0; /* a loss in `overlap` costs all blocks, so it must not recur */
             rc = prepare(vn, &n, &a);
         }
         if (rc == 0)
