@@ -30,9 +30,10 @@ struct vnode {
     /* It is `unnamed`, and no link was sent, so no other mount can have taken its locks. Not saved, because an
      * older program would not clear it. */
     _Atomic bool never_linked;
-    unsigned refs, opens; /* volume.lock */
-    bool queued;          /* volume.lock: in the flushers' queue, or set aside */
-    uint64_t dirty_since; /* volume.lock; 0: due at once, or not in the queue */
+    unsigned refs, opens;   /* volume.lock */
+    _Atomic bool is_marked; /* by vnode_mark_dirty, since a flush last took the buffer */
+    bool queued;            /* volume.lock: in the flushers' queue, or set aside */
+    uint64_t dirty_since;   /* volume.lock; 0: due at once, or not in the queue */
 
     progress_counter progress; /* of its flushes */
 

@@ -21,6 +21,7 @@ static bool take_dirty(struct vnode *vn, uint64_t *ret_drops)
     ASSERT(buffer_empty(&vn->flushing));
     vn->flushing = vn->dirty;
     vn->dirty = (struct buffer){0};
+    vn->is_marked = false;
     *ret_drops = vn->drops;
     if (vn->streams)
         pthread_cond_broadcast(&vn->changed); /* there is room */

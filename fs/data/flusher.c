@@ -17,6 +17,7 @@
 
 #define TOGETHER_NS   UINT64_C(50000000) /* one wake-up for what becomes due within so long */
 #define LONG_FLUSH_NS UINT64_C(1000000000)
+#define RELEASE_NS UINT64_C(4000000000) /* a queued file that is removed keeps its space so long */
 
 /* --- groups ----------------------------------------------------------------------------------- */
 
@@ -73,6 +74,7 @@ static bool has_all(const struct group_set *s, const struct group_set *of)
 void vnode_mark_dirty(struct vnode *vn, bool urgent)
 {
     struct volume *v = vn->v;
+    vn->is_marked = true;
     pthread_mutex_lock(&v->lock);
     if (!vn->queued) {
         vn->queued = true;
@@ -304,6 +306,18 @@ static void go_on(struct vnode *vn)
     pthread_mutex_unlock(&vn->lock);
 }
 
+/* With volume.lock held. A file that its writer has flushed stays queued, and needs a flusher only to release it. */
+static bool others_wait(struct volume *v, const struct vnode *vn)
+{
+    const uint64_t now = clock_mono_ns();
+    for (const GList *l = v->data->dirty.head; l; l = l->next) {
+        const struct vnode *other = l->data;
+        if (other != vn && (other->is_marked || now > other->dirty_since + RELEASE_NS))
+            return true;
+    }
+    return false;
+}
+
 bool flusher_may_continue(struct vnode *vn)
 {
     struct volume *v = vn->v;
@@ -315,8 +329,7 @@ bool flusher_may_continue(struct vnode *vn)
     for (unsigned i = 0; i < v->data->n_flushers; i++)
         if (pthread_equal(v->data->flushers[i].thread, pthread_self()))
             self = &v->data->flushers[i];
-    const unsigned others = v->data->dirty.length - (g_queue_peek_head(&v->data->dirty) == vn);
-    const bool may = self && others == 0 && self->aside.length == 0;
+    const bool may = self && !others_wait(v, vn) && self->aside.length == 0;
     if (may) { /* it counts as a new flush */
         self->since_ns = clock_mono_ns();
         self->groups = groups;

@@ -64,6 +64,28 @@ TEST(the_next_buffer_is_sent_before_the_last_is_finished)
     pair_end(&s.p);
 }
 
+static void save_small_file(struct stream *s)
+{
+    if (s->writes == 1) {
+        fake_before_write(s->p.a.client, 0, NULL, NULL);
+        struct volume_file *f = create_file(s->p.a.v, "small", O_RDWR);
+        put(f, "text", 0);
+        T_OK(volume_fsync(f));
+        volume_file_close(f);
+        fake_before_write(s->p.a.client, 1, before_write, s);
+    }
+    s->overlapped |=
+        size_elsewhere(s) == START && fake_count_keys(s->p.k, 'C') > END / FS_BLOCK + 1;
+}
+
+TEST(a_small_file_that_was_saved_meanwhile_causes_no_pause)
+{
+    struct stream s = {.event = save_small_file};
+    T_OK(run(&s));
+    assert_true(s.overlapped);
+    pair_end(&s.p);
+}
+
 TEST(each_block_is_counted_once)
 {
     struct stream s = {.event = note_overlap};
@@ -119,7 +141,8 @@ TEST(a_request_that_fails_is_reported_and_leaves_no_hole)
     }
 }
 
-T_MAIN(T(the_next_buffer_is_sent_before_the_last_is_finished), T(each_block_is_counted_once),
+T_MAIN(T(the_next_buffer_is_sent_before_the_last_is_finished),
+       T(a_small_file_that_was_saved_meanwhile_causes_no_pause), T(each_block_is_counted_once),
        T(another_mount_sees_only_whole_buffers),
        T(blocks_that_another_mount_takes_for_garbage_are_written_again),
        T(a_request_that_fails_is_reported_and_leaves_no_hole))
