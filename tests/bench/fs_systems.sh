@@ -5,7 +5,8 @@
 # There are four machines, each a network namespace: three servers and a client. All packets between them pass through
 # slowlan, which delays them, for not every kernel has netem. They have no route to anywhere else. The mount is $at.
 # MBIT=200 limits each machine's link to so many Mbit/s in each direction. CLIENT=1 puts the mount on the first server.
-# On such links TCP uses CUBIC, the default of the distributions, or what CONGESTION names.
+# On such links TCP uses CUBIC, the default of the distributions, or what CONGESTION names. A switch port queues 10 ms.
+# Below 80 Mbit/s a sender's burst overflows that, and many packets are lost; MTU=1500 BURST=24k avoids it.
 #
 #   null         a FUSE daemon that keeps everything in memory, and uses no network
 #   raftfs       the cluster that `raftfsctl init` makes by default
@@ -46,7 +47,8 @@ on() {                        # MACHINE COMMAND...; `ip netns exec` would hide t
 }
 
 limit_sending() { # NAME; with smaller packets, or a queue would hold only a few
-    ip -n "$1" link set "$1" mtu 9000 && tc -n "$1" qdisc add dev "$1" root tbf rate "${MBIT}mbit" burst 96k latency 10ms &&
+    ip -n "$1" link set "$1" mtu "${MTU:-9000}" &&
+        tc -n "$1" qdisc add dev "$1" root tbf rate "${MBIT}mbit" burst "${BURST:-96k}" latency 10ms &&
         ip -n "$1" route change "$subnet.0/24" dev "$1" congctl "${CONGESTION:-cubic}"
 }
 lan_start() {
