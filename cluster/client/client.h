@@ -278,7 +278,7 @@ NODISCARD int client_wait_key(struct client *c, struct txn *t, struct bytes key,
 
 /* One request to one node by id (mr's FETCH, NODE_STATUS), one answer; no retry, but for an idle
  * connection that turns out closed. The body of the answer is in *ret (unref it); it has at least
- * the two bytes of a status. The time-out starts anew whenever a part of the request or the answer
+ * the two bytes of a status. The time-out starts again whenever a part of the request or the answer
  * gets through. -ERR_UNREACHABLE, -ERR_TIMEOUT, ... */
 NODISCARD int client_ask_node(struct client *c, uint32_t node, unsigned type, struct bytes body,
                               unsigned timeout_ms, unsigned *ret_type, struct buf **ret);

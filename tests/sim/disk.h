@@ -52,7 +52,7 @@ void sim_disk_peace(struct sim_disk *d); /* no fault is to come */
  * start shall see it. */
 uint8_t *sim_disk_durable(struct sim_disk *d, const char *path);
 void sim_disk_forget_cache(struct sim_disk *d);
-/* Reads of this byte fail, until it is written or the disk's sectors are mended. */
+/* Reads of this byte fail, until it is written or the disk's sectors are repaired. */
 void sim_disk_break_sector(struct sim_disk *d, const char *path, uint64_t at);
 void sim_disk_mend_sectors(struct sim_disk *d);
 /* A file is gone, or two have changed their places. */

@@ -9,7 +9,7 @@
  * There is one exception: a block that gives an I/O error may hold nothing that is still needed. Among
  * the records of a batch it reads as zeroes, so before a caller gives up anything because of a bad
  * checksum, it asks reader_unreadable. In the place of a head it holds no batch and counts in `n_blind`,
- * so whoever concludes anything from a batch that was not found compares that count.
+ * so a caller that concludes anything from a batch that was not found compares that count.
  */
 #pragma once
 
