@@ -7,7 +7,7 @@
  * Ask only if the next request is meant to write the row. A thread has one turn at most. It ends with
  * that write, whatever the result. It is given up, at the price of a request, if the read fails, and
  * before any other transaction of the thread, volume_backoff and live_sessions. With write-back, the read
- * first waits for the log, and the turn is given up if the write is held up all the same (route.c).
+ * first waits for the log, and the turn is given up if routing the write takes over 20 ms (route.c).
  *
  * Call turn_give_up before any other wait, and before returning. A turn that is left to expire delays the
  * others by 200 ms, and this mount gets none in that group for 10 s.

@@ -558,7 +558,7 @@ static int start(struct client *c, struct txn *t, unsigned deadline_ms,
     t->call = g_new0(struct client_call, 1);
     t->call->round = pthread_equal(pthread_self(), c->maker) ? c->rounds + 1 : 0;
     t->call->rc = execute(c, t, deadline_ms, cancel);
-    fake_note_turn(c, t, t->call->rc);
+    fake_note_turn(c, t, deadline_ms, t->call->rc);
     return 0;
 }
 

@@ -42,7 +42,8 @@ void fake_prepare_all(struct fake_cluster *k, bool direct);
 int fake_read_at(struct fake_cluster *k, struct txn *t);
 
 /* --- fake_turn.c --- */
-void fake_note_turn(struct client *c, const struct txn *t, int rc); /* after t has run */
+void fake_note_turn(struct client *c, const struct txn *t, unsigned deadline_ms,
+                    int rc); /* after t has run */
 
 /* --- fake_client.c, fake_faults.c --- */
 struct buf *fake_apply(struct fake_cluster *k, enum kv_command cmd, struct bytes body);

@@ -105,7 +105,7 @@ int txn_ask_outcome(struct client *c, struct txn *t, struct client_cancel *cance
     T_OK(dec_txn_reply(result, &t->arena, &t->reply));
     if (t->reply.status)
         return -ERR_NOT_FOUND;
-    fake_note_turn(c, t, 0);
+    fake_note_turn(c, t, 0, 0);
     return 0;
 }
 

@@ -5,9 +5,12 @@
 
 static _Thread_local bool has_turn;
 
-void fake_note_turn(struct client *c, const struct txn *t, int rc)
+/* A write-back mount may fetch a row for the write, but within a short time (fs/core/route.c). */
+#define READ_IN_TURN_MS 25
+
+void fake_note_turn(struct client *c, const struct txn *t, unsigned deadline_ms, int rc)
 {
-    ASSERT(!has_turn || t->m.n_writes > 0);
+    ASSERT(!has_turn || t->m.n_writes > 0 || (deadline_ms > 0 && deadline_ms <= READ_IN_TURN_MS));
     if (t->turn.session) {
         ASSERT(client_level(c) >= LEVEL_9);
         has_turn = true;
