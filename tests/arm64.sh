@@ -112,6 +112,7 @@ test_unit() {
         --num-processes $(($(nproc) * 2)) --timeout-multiplier 5 --print-errorlogs $names >"$work/log" 2>&1 ||
         fail "$(grep -vE ' OK +[0-9.]+s$|^\[ +(RUN|OK) +\]' "$work/log" | tail -n 80)"
     grep '^Ok:' "$work/log"
+    ! grep ' SKIP ' "$work/log" || skip "these tests did not run"
 }
 
 build_and_test() { # DIR WHAT...

@@ -101,6 +101,9 @@ build_plain() { # SUITE...: the programs, and the tests of these suites
     took build
 }
 
+# Before the tests, or one would spend its time limit on a build that gets no processor. The tests report a failure.
+build_releases() { sh "$top/tests/lib/release.sh" "$build/gcc" >"$build/releases.log" 2>&1; }
+
 # Lowers the priority of the subshell that calls it. $$ is not that subshell.
 yield_cpu() { renice -n "${1:-19}" -p "$(exec sh -c 'echo $PPID')" >/dev/null 2>&1 || :; }
 
@@ -309,8 +312,7 @@ tests_with_timers() { # SUITE...
 ci_tier() { # SUITE..., besides the simulations
     unpack_programs
     build_plain sim trace "$@"
-    # Not in the background, where a test would wait for a build that gets no processor. The tests report a failure.
-    [ -n "$filter" ] || sh "$top/tests/lib/release.sh" "$build/gcc" >"$build/releases.log" 2>&1
+    [ -n "$filter" ] || build_releases
     took releases
     rm -f "$build/package.status" "$build/lint.status"
     exec 7>"$build/simulations.log"

@@ -13,7 +13,7 @@
 # CI runs the tests on this machine's Debian, so a release needs them only on the other one. What is most likely to find
 # a fault of the product comes first, since its fix makes all parts run again.
 release_parts() {
-    printf '%s\n' programs seeds simulator upgrades
+    printf '%s\n' programs seeds simulator upgrades outside-ci
     if grep -qx VERSION_CODENAME=trixie /etc/os-release; then echo debian12; else echo debian13; fi
     printf '%s\n' readme boot arm64 arm64-unit
 }
@@ -35,7 +35,8 @@ run_part() { # PART
     programs) new_seeds && long_forms '^705' RAFTFS_FAULTS=100 ;;
     seeds) new_seeds && short_forms && meson_part unit trace sim plain course && shell_part "$(seeded_tests)" ;;
     simulator) new_seeds && build_plain && once sim:soak 'tests/sim/main.c tests/sim/soak' sh "$top/tests/sim/soak" 600 ;;
-    upgrades) new_seeds && long_forms '^(291|653|664|686|[89])' ;;
+    upgrades) new_seeds && long_forms '^(291|472|653|664|686|[89])' ;;
+    outside-ci) new_seeds && short_forms && tiers=long && shell_part . ;;
     readme) for system in debian12 debian13; do platform $system readme 'README.md tests/demo.sh'; done ;;
     debian12 | debian13) platform "$1" tests 'README.md man/* tests/*' ;;
     boot) boot 110 111 270 271 274 287 288 303 320 329 349 ;;
@@ -106,6 +107,7 @@ shell_part() { # REGEX
     shell_regex=$1
     unpack_programs
     build_plain
+    build_releases
     shell_tests sh "$build/gcc"
 }
 

@@ -20,7 +20,7 @@ import sys
 from pathlib import Path
 
 TOP = Path(__file__).resolve().parents[2]
-DOCS = r".*\.md$|man/.*\.\d$"
+DOCS = r".*\.md$|man/.*\.(\d|svg)$"
 # Every test depends on these. The exceptions are tests themselves, or only say which tests run.
 LIBRARIES = r"tests/(lib/(?!booted|mixed_cluster|long\.sh)|data/|sh/lib\.sh|run\.sh|packages|meson\.build)"
 SCRIPTS = r"tests/(lib/|sh/)?[^/]*\.sh$"

@@ -45,7 +45,7 @@ stand_in 103 ': "$here"/101-*.sh'
 
 say "a test that has passed is counted, but does not run again"
 runs '101 102 103 whole' 0
-change cluster/README.md && change README.md
+change cluster/README.md && change README.md && change man/picture.svg
 runs '' 0
 same "$(tail -n 4 "$T/out" | awk '{ print $1, $2, $3 }' | grep -v ^total | paste -sd ,)" \
     'scripts passed 3,whole passed 1,4 passed, 0' "the table"
