@@ -17,14 +17,14 @@ import time
 
 import restart_workloads as workloads
 
-# The long tier runs git on a guest, where a step is 2,000 round trips and takes minutes on a very busy machine.
-PATIENCE = 600 if os.environ.get("RAFTFS_TIER") == "long" else 120
+PATIENCE = 120
 
 how, count, holder, mount, second = sys.argv[1:]
 seed = os.environ["RAFTFS_SEED"]
 processes = multiprocessing.get_context("fork")
 crashing, stopping = processes.RawValue("b"), processes.RawValue("b")
 longest_call = processes.RawValue("d")
+waits = []
 
 
 class Probe(workloads.Workload):
@@ -70,12 +70,13 @@ class Worker(processes.Process):
 
 def await_steps():
     """Until each worker has ended a step. Around a crash that must be one that it begins from now on."""
-    deadline = time.monotonic() + PATIENCE
+    begin = time.monotonic()
     for worker, goal in [(w, w.steps.value + 1 + crashing.value) for w in workers]:
         while worker.steps.value < goal:
             assert all(w.is_alive() for w in workers), "a workload has failed"
-            assert time.monotonic() < deadline, f"{worker.name} hangs"
+            assert time.monotonic() < begin + PATIENCE, f"{worker.name} hangs"
             time.sleep(0.005)
+    waits.append(time.monotonic() - begin)
 
 
 def kill_server(other_than=None):
@@ -139,4 +140,5 @@ except Exception as failure:
     print(f"{failure!r}", file=sys.stderr, flush=True)
     os._exit(1)
 print(f"{sum(w.steps.value for w in workers)} steps, {sum(w.errors.value for w in workers)} with EIO; "
-      f"pause: median {statistics.median(pauses):.2f} s, longest {max(pauses):.2f} s")
+      f"pause: median {statistics.median(pauses):.2f} s, longest {max(pauses):.2f} s; "
+      f"longest wait for a step: {max(waits):.1f} s of {PATIENCE}")
