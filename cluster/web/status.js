@@ -121,7 +121,7 @@ function chart(name, values, text) {
 
 function showHistory(history) {
     place("history").replaceChildren(
-        chart("Messages from clients", history.requests_per_s, n => `${count(n)}/s`),
+        chart("Messages", history.requests_per_s, n => `${count(n)}/s`),
         chart("From clients", history.received_bytes_per_s, n => `${bytes(n)}/s`),
         chart("To clients", history.sent_bytes_per_s, n => `${bytes(n)}/s`));
 }

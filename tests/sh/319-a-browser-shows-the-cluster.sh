@@ -41,7 +41,7 @@ wait_for 20 page_is_whole || { cat page.html browser.log; fail "something is mis
 
 say "figures that differ have different names"
 grep -q ' free on a disk of ' page.html && grep -q '<th>Space for data</th>' page.html || fail "the two sizes of a disk"
-grep -q '>requests per second<' page.html && grep -q '<b>Messages from clients</b>' page.html || fail "the two rates"
+grep -q '>requests per second<' page.html && grep -q '<b>Messages</b>' page.html || fail "the two rates"
 
 say "what a user wrote is text there"
 grep -q '&lt;script&gt;document.title=1&lt;/script&gt;' page.html || { cat page.html; fail "the error is not shown as it is"; }
