@@ -105,7 +105,7 @@ static void judge_waiting(const struct health_view *v, const struct heal_node *e
     char left[DURATION_TEXT_MAX], after[DURATION_TEXT_MAX];
     if (count_members(v, true) < PLACEMENT_REPLICAS) {
         findings_add(ret, HEALTH_WELL, "heal-blocked", e->node,
-                     "n%u cannot be healed: no other node can take its place", e->node);
+                     "n%u must be started or replaced: no other node can take its place", e->node);
         return;
     }
     uint64_t left_s = MAX(after_s - MIN(after_s, e->down_ms / 1000), 1);

@@ -85,7 +85,7 @@ TEST(it_promises_no_healing_to_three_nodes)
 {
     struct play p = n2_is(HEAL_WAITING, 610);
     p.n = 3;
-    says(&p, "n2 cannot be healed: no other node can take its place\n");
+    says(&p, "n2 must be started or replaced: no other node can take its place\n");
 }
 
 TEST(groups_that_fare_alike_share_a_line)
