@@ -12,10 +12,10 @@ fuzz_targets = {
   'partial': [[], [mr_task_dep]],
   'glob': [['../../mr/glob.c', '../../mr/location.c'], [mr_base_dep]],
   'rows': [['../../fs/acl/acl.c', '../../fs/acl/capability.c', '../../fs/schema/schema.c', '../../fs/schema/siphash.c', '../../mr/schema.c'], [base_dep]],
-  # They read a file of mr/ in whole, whose other half wants what is not linked.
-  'spec': [['../../mr/after.c', '../../mr/jobs/jobs_file.c', '../../mr/jobs/text.c', '../../mr/own_snapshot.c', '../../mr/resume.c', '../../mr/schema.c'], [specs_dep]],
-  'task': [[], [base_dep]],
-  'stderr': [[], [base_dep]],
+  # These three replace some functions of the libraries: the linker takes the first definition.
+  'spec': [[], [specs_dep, mr_dep, fs_dep, client_dep]],
+  'task': [[], [mr_dep, fs_dep, client_dep]],
+  'stderr': [[], [mr_dep, fs_dep, client_dep]],
   'spill': [['no_crc.c'], [mr_base_dep]],
   'page_map': [[], [store_dep]],
   'blob_file': [[], [store_dep]],
@@ -42,7 +42,7 @@ foreach name, with : fuzz_targets
     include_directories: root, implicit_include_directories: false,
     link_whole: fuzzing ? fuzz_main : replay_main,
     link_args: (fuzzing ? ['-fsanitize=fuzzer'] : []) +
-      (name in ['spec', 'task', 'stderr'] ? ['-Wl,--unresolved-symbols=ignore-all'] : []),
+      (name in ['spec', 'task', 'stderr'] ? ['-Wl,--allow-multiple-definition'] : []),
     dependencies: with[1] + [glib, threads])
   test('seeds-' + name, exe, suite: 'unit', depends: fuzz_main, timeout: 120) # so that CI compiles that, too
 endforeach

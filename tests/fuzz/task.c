@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * What raftfs-task tells its worker: it runs users' commands, so anything may come. Its reader is
- * private to mr/service/worker/process.c, which is read in whole here; what it runs a process with is not
- * linked.
+ * private to mr/service/worker/process.c, which is read in whole here.
  */
 #include "mr/service/worker/process.c" /* NOLINT */
 #include "tests/fuzz/fuzz.h"
