@@ -187,6 +187,7 @@ filesystems_part() {
 
 planted_bugs() { # FIRST LAST
     short_forms
+    unpack_programs
     finders=$(grep '^by: ' "$top/tests/mutate/bugs" | sed -n "$1,$2p" | grep -oE '\bsh:[0-9]{3}' | cut -d : -f 2)
     # shellcheck disable=SC2086 # they are several
     once "bugs:$1-$2" "tests/mutate/* tests/*.c tests/*.txt $(shell_files $finders)" sh "$top/tests/mutate/run.sh" "$1-$2"

@@ -83,6 +83,8 @@ trap 'rm -rf "$T"' EXIT
 trap 'exit 130' INT TERM
 export CCACHE_DEPEND=1 CCACHE_NOHASHDIR=1 # $T has another name each time
 (cd "$top" && git ls-files -co --exclude-standard -z | xargs -0 tar cf - 2>/dev/null) | tar xf - -C "$T" || exit 1
+# sh/705 looks beside its build for the servers that tests/run.sh has unpacked.
+for server in postgresql redis; do ln -sr "${RAFTFS_BUILD:-$top/build}/$server" "$T"; done
 cd "$T" || exit 1
 # Each bug is compiled and linked, which full debug information and the default linker make several times as slow.
 ! command -v mold >/dev/null || export CC_LD=mold CXX_LD=mold
