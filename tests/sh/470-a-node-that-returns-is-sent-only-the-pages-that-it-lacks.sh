@@ -22,9 +22,14 @@ for i in $(seq "$files"); do save "$i"; done
 all_equal
 
 say "n3 misses every tenth file"
+member() { ctl status --json | jq -e ".groups[0].members[] | select(.node == $1) | $2"; } # NODE FILTER
 node_end 3
+last=$(member 1 .last) || fail "status"
+# A leader keeps its log for a member that has answered within an election time-out, and cuts it only after a flush.
+wait_for 60 member 3 '.heard_ms > 1000' || fail "n1 does not miss n3"
 for i in $(seq 10 10 "$files"); do save "$i"; done
 sync mnt/* || fail "sync"
+wait_for 60 member 1 ".first > $last + 1" || fail "n1 keeps the log that n3 lacks"
 PATH=${present:-$PATH}
 node_start 3
 wait_for 60 grep -q snapshot-installed n3.log || fail "n3 gets no snapshot"
