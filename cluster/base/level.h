@@ -73,13 +73,15 @@
  * A state transfer omits parts of files, and a follower without room for one may remove its store.
  * A lock row lists its waiters. */
 #define LEVEL_9 9
+/* Nodes report the speed of their disks and links to each other, and whether they are fit to lead. */
+#define LEVEL_10 10
 
 /* While group 0 has this record, its leader does not raise the level. Nodes of LEVEL_6 and LEVEL_7 store
  * it, but ignore it. */
 #define LEVEL_HOLD_RECORD "upgrade/hold"
 
 #define LEVEL_OLDEST LEVEL_1
-#define LEVEL_NEWEST LEVEL_9
+#define LEVEL_NEWEST LEVEL_10
 #define LEVEL_MAX    9999 /* of any program */
 
 /* The field `software` of a hello: "raftfs VERSION levels=1-2"; a node adds " cluster=2". Unknown
