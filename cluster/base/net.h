@@ -46,6 +46,8 @@ struct net_backlog {
     size_t unacked;           /* these, and those that the other machine has not acknowledged yet */
     uint64_t acked, received; /* since it was opened, with parts of frames */
     uint32_t round_trip_us; /* the least of the last minutes */
+    /* Segments with data that were sent since it was opened, and the retransmissions among them. They wrap. */
+    uint32_t segments, retransmitted;
 };
 
 struct net_conn;
