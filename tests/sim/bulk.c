@@ -1,13 +1,28 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/sim/bulk.h"
 #include "cluster/node/impl.h"
-#include "tests/sim/bandwidth.h"
+#include "tests/sim/uneven.h"
 
 #define STEP        MS(20)
 #define PATIENCE    SEC(20)
 #define DRAWN_BYTES MIB(12) /* by all writers of a drawn run; they cost most of its time */
 
 /* --- writers ---------------------------------------------------------------------------------- */
+
+static void ignore_value(struct sim_client *k, struct client_request *r,
+                         const struct msg_txn_reply *m)
+{
+}
+
+/* Of a key that nobody has read before. */
+static void make_read(struct client_request *r, unsigned shard)
+{
+    r->heard = ignore_value;
+    r->own.n_reads = 1;
+    r->own.reads = arena_array(&r->memory, 1, sizeof(*r->own.reads));
+    r->own.reads[0] = (struct kv_read){
+        .op = KV_GET, .key = request_command_key(&r->memory, r->number * SIM_SHARDS + shard)};
+}
 
 static void write_more(struct bulk_writer *w)
 {
@@ -18,6 +33,8 @@ static void write_more(struct bulk_writer *w)
         struct client_request *r = request_new(k, ASK_TXN);
         r->ballast = w->bytes;
         r->ballast_shard = w->shard;
+        if (w->bytes == 0)
+            make_read(r, w->shard);
         w->under_way++;
         client_ask(k, r);
     }
@@ -31,6 +48,7 @@ static void on_done(struct sim_client *k, struct client_request *r, const struct
     w->under_way--;
     if (!reply)
         return;
+    w->answers++;
     w->written += w->bytes;
     w->answered_at = k->sim->now;
     if (w->window > 1)
@@ -132,18 +150,9 @@ void bulk_draw(struct sim *s)
                (unsigned)(p->disk_rate / KIB(1)));
 }
 
-/* 0: none is slow. */
-static void slow_one_link(struct sim *s, unsigned slow)
-{
-    for (unsigned id = 1; s->profile.link_rate > 0 && id <= s->n; id++)
-        bandwidth_set(s, id, s->profile.link_rate / (id == slow ? 10 : 1));
-}
-
 static void burst_run(struct sim *s, struct event *e)
 {
     struct rng *r = &s->reads_rng;
-    const bool slows = !s->quiet && rng_below(r, 8) == 0;
-    slow_one_link(s, slows ? 1 + (unsigned)rng_below(r, s->n) : 0);
     if (s->quiet)
         return;
     for (guint i = 0; i < s->writers->len; i++) {
@@ -165,6 +174,7 @@ void bulk_init(struct sim *s)
         bulk_add(s, machine, (uint32_t)(KIB(64) + rng_below(r, KIB(256))));
     }
     sim_post(s, EVENT_NEW(struct event, burst_run), SEC(1));
+    uneven_begin(s);
 }
 
 void bulk_finish(struct sim *s)

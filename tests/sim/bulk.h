@@ -12,10 +12,11 @@
 struct bulk_writer {
     struct sim_client *client;
     unsigned shard;
-    uint32_t bytes;  /* of each write */
+    uint32_t bytes;  /* of each write; 0: it reads instead */
     unsigned window; /* writes under way; 0: it pauses */
 
     unsigned under_way;
+    uint64_t answers;
     uint64_t written;     /* bytes that were acknowledged */
     uint64_t answered_at; /* or since when it has waited for the first answer */
     uint64_t longest_gap; /* that it has waited for the next answer; a script may reset it */

@@ -4,11 +4,12 @@
  * take their time and end in any order. A read takes effect when it begins or when it ends, so
  * batches are written on both sides of it.
  */
-#include "tests/sim/sim.h"
+#include "tests/sim/disk.h"
 
 struct read_event {
     struct event event;
     struct store_job *job; /* NULL: it was forgotten */
+    uint64_t number;
     bool worked;
     GQueue *among; /* its node's, while it has a job */
 };
@@ -50,14 +51,19 @@ void cold_submit(struct sim_node *sn, struct store_job *j, bool urgent)
     s->counters.cold_reads += !urgent;
     e->event.drop = read_drop;
     e->job = j;
+    e->number = ++sn->cold.submitted;
     e->among = &sn->cold.reads;
     g_queue_push_tail(e->among, e);
     e->worked = rng_below(&sn->cold.rng, 2) == 0;
     if (e->worked)
         j->work(j);
-    /* Now and then a disk takes longer than an election. */
-    uint64_t mean = rng_below(&sn->cold.rng, 1000) == 0 ? MS(500) : sn->cold.read_time;
-    sim_post_node(sn, &e->event, sim_spread(&sn->cold.rng, mean));
+    sim_post_node(sn, &e->event, sim_disk_read_latency(sn->disk));
+}
+
+uint64_t cold_oldest(struct sim_node *sn)
+{
+    const struct read_event *e = g_queue_peek_head(&sn->cold.reads);
+    return e ? e->number : 0;
 }
 
 void cold_forget(struct sim_node *sn, struct store_job *j)
@@ -82,6 +88,12 @@ static bool misses(void *arg)
 {
     struct sim_node *sn = arg;
     return rng_below(&sn->cold.rng, sn->cold.miss_one_in) == 0;
+}
+
+void cold_miss_always(struct sim_node *sn)
+{
+    sn->cold.miss_one_in = 1;
+    store_mem_disk_set_misses(sn->mem, misses, sn);
 }
 
 /* Each node's disk is different, so some followers apply more slowly than their leader. */

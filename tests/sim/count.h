@@ -45,6 +45,7 @@
     X(writes_queued, "writes-queued")                                                              \
     X(control_frames, "frames-on-control-connections")                                             \
     X(relayed, "appends-relayed")                                                                  \
+    X(segments_lost, "segments-lost")                                                              \
     X(chains_aborted, "chains-aborted")                                                            \
     X(logs_damaged, "logs-damaged")                                                                \
     X(states_damaged, "states-damaged")                                                            \

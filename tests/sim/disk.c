@@ -193,8 +193,7 @@ static int op_write(struct disk_file *file, const struct iovec *iov, int n, uint
         end = off + rng_below(&d->node->sim->disk_rng, end - off + 1);
     inode_write(i, iov, n, off, end);
     i->has_bad_sector &= !has_bad_sector(i, off, end);
-    if (d->rate > 0)
-        d->busy_until = MAX(d->busy_until, d->node->sim->now) + SEC(end - off) / d->rate;
+    sim_disk_transfer(d, end - off);
     if (power)
         host_power_fails(d->node);
     return failed ? -ERR_IO : 0;
@@ -416,25 +415,12 @@ static void power_run(struct sim *s, struct event *e)
     host_restart_later(sn, MS(1) + sim_spread(&s->rng, s->profile.fast ? MS(50) : SEC(1)));
 }
 
-static uint64_t sync_latency(struct sim_disk *d)
-{
-    struct sim *s = d->node->sim;
-    uint64_t t = d->sync_time ? sim_spread(&s->disk_rng, d->sync_time) : 0;
-    if (t > 0 && !s->quiet && rng_chance(&s->disk_rng, s->profile.sync_slow))
-        t *= 20;
-    if (d->hung_until > s->now)
-        t += d->hung_until - s->now;
-    if (d->busy_until > s->now)
-        t += d->busy_until - s->now;
-    return t;
-}
-
 static void op_sync(struct disk_file *file, disk_done_fn *done, void *arg)
 {
     struct sim_disk *d = disk_of(file->disk);
     struct sim *s = d->node->sim;
     struct inode *i = file_of(file)->inode;
-    uint64_t latency = sync_latency(d);
+    uint64_t latency = sim_disk_sync_latency(d);
     bool failed = counts_down(&d->fail_sync_in);
     bool crashes = counts_down(&d->crash_sync_in);
     s->counters.syncs++;
@@ -474,7 +460,7 @@ static void post_work(struct sim_disk *d, disk_work_fn *work, struct sync_answer
     struct work_event *e = EVENT_NEW(struct work_event, work_run);
     e->work = work;
     e->answer = answer;
-    sim_post_node(d->node, &e->event, US(50) + sync_latency(d));
+    sim_post_node(d->node, &e->event, US(50) + sim_disk_sync_latency(d));
 }
 
 static void call_work(struct sim_node *sn, void *arg)

@@ -27,6 +27,8 @@ struct sim_disk {
     GPtrArray *files;    /* struct sim_file, open or leaked by a node that died inside */
 
     uint64_t sync_time; /* mean; 0: at once */
+    uint64_t sync_delay, sync_jitter; /* each sync takes the first more, and up to the second */
+    uint64_t read_time; /* of a cold read, which then shares `rate`, too; 0: cold.c draws it */
     uint64_t rate;      /* bytes a second; 0: no limit */
     uint64_t busy_until; /* with what was written so far; a sync waits for that */
     uint64_t hung_until;
@@ -58,3 +60,10 @@ void sim_disk_mend_sectors(struct sim_disk *d);
 /* A file is gone, or two have changed their places. */
 void sim_disk_lose(struct sim_disk *d, const char *path);
 void sim_disk_swap(struct sim_disk *d, const char *a, const char *b);
+
+/* --- disk_time.c --- */
+
+/* Queues a transfer. Returns the time until it ends. */
+uint64_t sim_disk_transfer(struct sim_disk *d, uint64_t bytes);
+uint64_t sim_disk_sync_latency(struct sim_disk *d);
+uint64_t sim_disk_read_latency(struct sim_disk *d); /* of a cold read, which it queues */

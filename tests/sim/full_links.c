@@ -10,16 +10,10 @@
 #include "cluster/base/level.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/wire.h"
-#include "tests/lib/draw.h"
-#include "tests/sim/bandwidth.h"
-#include "tests/sim/bulk.h"
-#include "tests/sim/disk.h"
+#include "tests/sim/load_script.h"
 
 #define NODES       3
-#define RATE        MIB(4) /* of what is slow */
-#define FAST        (100 * RATE)
 #define LARGE_BYTES KIB(256)
-#define SMALL_BYTES 100
 #define CROWD       12
 
 /* How long a small write may be held. */
@@ -40,15 +34,6 @@ struct watch {
     unsigned repeats; /* of large entries */
 };
 
-static void pass(struct sim *s, uint64_t time)
-{
-    sim_step(s, s->now + time);
-}
-
-#define AWAIT(s, limit, condition)                                                                 \
-    for (const uint64_t end = (s)->now + (limit); !(condition); pass(s, MS(1)))                    \
-    CHECK(s, (s)->now < end, "never became true: %s", #condition)
-
 /* --- watching --------------------------------------------------------------------------------- */
 
 static void on_message(struct sim_node *sn, unsigned to, const struct raft_wire *m)
@@ -68,47 +53,18 @@ static void on_message(struct sim_node *sn, unsigned to, const struct raft_wire 
     }
 }
 
-static struct raft_status status_of(struct sim *s, unsigned id, uint32_t gid)
-{
-    struct raft_status st = {0};
-    if (sim_node(s, id)->node)
-        (void)node_group_status(sim_node(s, id)->node, gid, &st);
-    return st;
-}
-
-static uint64_t sum_of_terms(struct sim *s)
-{
-    uint64_t sum = 0;
-    for (uint32_t gid = 0; gid <= s->profile.groups; gid++) {
-        raft_term term = 0;
-        for (unsigned id = 1; id <= NODES; id++)
-            term = MAX(term, status_of(s, id, gid).term);
-        sum += term;
-    }
-    return sum;
-}
-
-static struct bulk_writer *writer(struct sim *s, unsigned i)
-{
-    return g_ptr_array_index(s->writers, i);
-}
-
 static void begin_watch(struct sim *s)
 {
     struct watch *w = s->user;
     w->began = s->now;
     w->terms = sum_of_terms(s);
     w->repeats = 0;
-    for (unsigned i = 0; i < s->writers->len; i++)
-        writer(s, i)->written = writer(s, i)->longest_gap = 0;
+    reset_writers(s);
 }
 
 static void expect_held_at_most(struct sim *s, uint64_t limit)
 {
-    uint64_t held = 0;
-    for (unsigned i = 0; i < s->writers->len; i++)
-        if (writer(s, i)->bytes == SMALL_BYTES)
-            held = MAX(held, writer(s, i)->longest_gap);
+    const uint64_t held = longest_hold(s);
     printf(" held %u ms;", (unsigned)(held / MS(1)));
     CHECK(s, held <= limit, "a small write was held for %u ms", (unsigned)(held / MS(1)));
 }
@@ -149,19 +105,10 @@ static bool is_chained(const struct sim *s)
 
 /* --- load ------------------------------------------------------------------------------------- */
 
-/* It begins paused. The n-th writer of a size gets the n-th group. */
-static void add_writer(struct sim *s, unsigned n, unsigned machine, uint32_t bytes)
-{
-    struct bulk_writer *w = bulk_add(s, machine, bytes);
-    while (s->profile.groups > 0 && check_owner_of(s, w->shard) != 1 + n % s->profile.groups)
-        w->shard--;
-}
-
 /* Of those that are paused, one begins in each interval. */
 static void start_writers(struct sim *s, unsigned window, uint64_t interval)
 {
-    for (unsigned i = 0; i < s->writers->len; i++)
-        AWAIT(s, SEC(5), writer(s, i)->client->session > 0);
+    await_sessions(s);
     begin_watch(s);
     for (unsigned i = 0; i < s->writers->len; i++) {
         if (writer(s, i)->window > 0)
@@ -191,11 +138,6 @@ static void limit_disks(struct sim *s, unsigned only)
         bandwidth_set(s, id, only ? 3 * RATE : FAST);
     for (unsigned id = 1; id <= NODES; id++)
         sim_node(s, id)->disk->rate = !only || id == only ? RATE : 0;
-}
-
-static unsigned a_follower(struct sim *s)
-{
-    return (host_leader(s) + (unsigned)rng_below(&s->rng, NODES - 1)) % NODES + 1;
 }
 
 /* --- without faults --------------------------------------------------------------------------- */
@@ -298,6 +240,8 @@ static void a_distant_follower_is_never_in_the_middle(struct sim *s)
     const struct watch *w = s->user;
     const unsigned near = a_follower(s), far = 1 + 2 + 3 - near - host_leader(s);
     sim_node(s, far)->distance = MS(20);
+    net_break_between(s, host_leader(s), far); /* it remembers the shorter round trip */
+    pass(s, SEC(1));
     one_writes(s, near);
     AWAIT(s, SEC(3), is_chained(s));
     CHECK(s, w->chain[MIDDLE] == near, "each commit waits for the distant follower");
@@ -575,79 +519,30 @@ static const struct script scripts[] = {
     {PLAY(a_chain_begins_only_when_the_last_node_is_upgraded), .level_max = LEVEL_8},
 };
 
-static bool each_group_has_its_own_leader(struct sim *s)
-{
-    unsigned leaders = 0;
-    for (uint32_t gid = 1; gid <= s->profile.groups; gid++)
-        leaders |= 1U << host_leader_of(s, gid);
-    return (unsigned)__builtin_popcount(leaders >> 1) == s->profile.groups;
-}
-
-static void set_up(struct sim *s)
-{
-    s->quiet = true;
-    s->on_message = on_message;
-    arranger_spread(s);
-    AWAIT(s, SEC(120), host_leader(s) && arranger_idle(s) && each_group_has_its_own_leader(s));
-    for (unsigned i = 0; i < MAX(s->profile.groups, 1); i++)
-        add_writer(s, i, 0, SMALL_BYTES);
-    start_writers(s, 1, 0);
-    pass(s, SEC(1));
-}
-
-/* Every write is answered, and reaches all replicas. */
-static void wind_down(struct sim *s)
-{
-    s->loses = NULL;
-    fault_heal(s);
-    bulk_last(s);
-    for (unsigned id = 1; id <= NODES; id++) {
-        bandwidth_set(s, id, FAST);
-        sim_node(s, id)->disk->rate = 0;
-        sim_node(s, id)->distance = 0;
-    }
-    AWAIT(s, SEC(10), clients_idle(s));
-    sim_settle(s);
-}
-
 static void run(uint64_t seed, const struct script *script)
 {
-    const char *log = g_getenv("RAFTFS_SIM_LOG");
-    g_autofree char *replay = g_strdup_printf(
-        "RAFTFS_SEED=%" G_GUINT64_FORMAT " tests/sim/full_links %s", seed, script->name);
-    const struct profile profile = {
-        .nodes = NODES,
-        .groups = script->groups,
-        .lease = 1000,
-        .flush_log_bytes = MIB(4),
-        .segment_bytes = MIB(2),
-        .link_rate = RATE,
-        .net_delay = US(100),
-        .net_jitter = US(100),
-        .sync_time = MS(1),
-    };
-    struct sim *s = sim_create(&(struct sim_options){.seed = seed,
-                                                     .verbose = log && strcmp(log, "0") != 0,
-                                                     .profile = &profile,
-                                                     .replay = replay});
     struct watch watch = {0};
+    struct sim *s = script_create("full_links", script->name, seed,
+                                  (struct profile){.nodes = NODES, .groups = script->groups});
     s->user = &watch;
+    s->on_message = on_message;
     sim_node(s, NODES)->level_max = script->level_max;
     printf("%s:", script->name);
-    set_up(s);
+    script_set_up(s);
+    begin_watch(s);
+    pass(s, SEC(1));
     if (script->play)
         script->play(s);
     else
         script->play_with(s, script->fault);
-    wind_down(s);
-    sim_destroy(s);
+    script_wind_down(s);
+    script_destroy(s);
     printf(" ok\n");
 }
 
 int main(int argc, char **argv)
 {
-    const char *given = g_getenv("RAFTFS_SEED");
-    const uint64_t seed = given ? g_ascii_strtoull(given, NULL, 10) : draw_seed(32);
+    const uint64_t seed = script_seed();
     unsigned ran = 0;
     trace_catch_signals();
     for (size_t i = 0; i < ARRAY_LEN(scripts); i++) {

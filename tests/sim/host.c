@@ -93,6 +93,8 @@ static void env_log(void *ctx, int level, const char *text)
     unsigned gid;
     trace_line(sn->sim, "n%u %s", sn->id, text);
     CHECK(sn->sim, !strstr(text, "data-lost"), "n%u says %s", sn->id, text);
+    if (sn->sim->on_log)
+        sn->sim->on_log(sn, text);
     pages_logged(sn, text);
     rot_logged(sn, text);
     tables_logged(sn, text);

@@ -5,7 +5,7 @@ endif
 # The simulated machine, for sim itself and for the scripts of tests/course.
 sim_dep = declare_dependency(
   link_with: static_library('simulator',
-    'archive.c', 'bandwidth.c', 'bulk.c', 'cuts.c',
+    'archive.c', 'bandwidth.c', 'bulk.c', 'cuts.c', 'disk_time.c', 'net_path.c', 'uneven.c',
     'caller.c', 'check_mounts.c', 'mount.c', 'mount_history.c', 'mount_log.c', 'mount_thread.c', 'mounts.c',
     'check_snapshots.c', 'snapshot_blocks.c', 'snapshot_reader.c', 'snapshots.c',
     '../../fs/writeback/batch.c', '../../fs/writeback/evaluate.c', # pure: the rest of fs/ is not needed
@@ -55,9 +55,11 @@ test('sim-overload',
     include_directories: root, implicit_include_directories: false, dependencies: [draw_dep, sim_dep]),
   suite: 'sim', timeout: 300)
 test('sim-full-links',
-  executable('full_links', 'full_links.c',
+  executable('full_links', 'full_links.c', 'load_script.c',
     include_directories: root, implicit_include_directories: false, dependencies: [draw_dep, sim_dep]),
   suite: 'plain', timeout: 300)
+slow_parts = executable('slow_parts', 'slow_parts.c', 'slow_script.c', 'load_script.c',
+  include_directories: root, implicit_include_directories: false, dependencies: [draw_dep, sim_dep])
 test('sim-last-replica',
   executable('last_replica', 'last_replica.c',
     include_directories: root, implicit_include_directories: false, dependencies: [draw_dep, sim_dep]),

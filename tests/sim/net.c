@@ -239,6 +239,7 @@ static void transmit(struct sim_conn *to, struct arrival *a, uint64_t delay)
     a->to = to;
     a->delay = delay;
     a->event.drop = arrival_drop;
+    net_measure_path(from);
     from->queued += a->frame.n;
     from->sent += a->frame.n;
     flow_send(to->sim, &from->flow, &a->event, a->frame.n);
@@ -492,20 +493,13 @@ void net_user_hello(struct net_conn *nc, enum hello_purpose purpose)
     enc_finish(&e);
 }
 
-/* The further delay between the two ends of a connection. */
-static uint64_t distance(const struct sim_conn *c)
-{
-    return (c->at ? sim_node(c->sim, c->at)->distance : 0) +
-           (c->far && c->far <= c->sim->n ? sim_node(c->sim, c->far)->distance : 0);
-}
-
 void net_post_frame(struct sim_conn *to, struct bytes frame, bool loose, uint64_t delay)
 {
     struct arrival *a = EVENT_NEW(struct arrival, arrival_run);
     a->kind = ARRIVE_FRAME;
     a->loose = loose;
     a->frame = bytes_of(g_memdup2(frame.p, frame.n), frame.n);
-    transmit(to, a, delay + distance(to));
+    transmit(to, a, delay + net_distance(to));
 }
 
 static unsigned frame_type(struct bytes frame)
@@ -556,24 +550,6 @@ static int op_send(struct net_conn *nc, struct bytes frame)
 static size_t op_queued(const struct net_conn *nc)
 {
     return conn_of(nc)->queued;
-}
-
-/* With a byte rate, each byte is acknowledged as it leaves; otherwise each frame as it arrives. */
-static size_t unacked(const struct sim_conn *c)
-{
-    return flow_is_limited(c->sim, &c->flow) ? flow_unsent(c->sim, &c->flow) : c->queued;
-}
-
-static struct net_backlog op_backlog(const struct net_conn *nc)
-{
-    const struct sim_conn *c = conn_of(nc);
-    if (!c->opened || c->closed || !c->other)
-        return (struct net_backlog){0};
-    return (struct net_backlog){.unsent = flow_unsent(c->sim, &c->flow),
-                                .unacked = unacked(c),
-                                .acked = c->sent - unacked(c),
-                                .received = c->other->sent - unacked(c->other),
-.round_trip_us = (uint32_t)(2 * distance(c) / US(1))};
 }
 
 static void op_close(struct net_conn *nc)
@@ -658,7 +634,7 @@ static const struct net_ops net_ops = {
     .dial = op_dial,
     .send = op_send,
     .queued = op_queued,
-    .backlog = op_backlog,
+    .backlog = net_backlog_of,
     .close = op_close,
     .stalled = op_stalled,
     .dial_via = op_dial_via,

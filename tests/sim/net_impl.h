@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* net_impl.h - one end of a simulated connection; for net.c and net_raft.c. */
+/* net_impl.h - one end of a simulated connection; for net.c, net_path.c and net_raft.c. */
 #pragma once
 
 #include "tests/sim/bandwidth.h"
@@ -25,6 +25,8 @@ struct sim_conn {
     uint64_t sent;    /* bytes that were ever put into it */
     uint64_t cut_at;  /* net_cut_conn; 0: it is whole */
 
+    uint64_t round_trip, round_trip_at; /* the least of late, and when it was last seen */
+
     uint64_t stalls_at;       /* since something was sent into a blocked link; 0: nothing was */
     unsigned end;             /* the place at the other end; differs from `far` on a detour */
     struct buf *request;      /* for the third node, until it is sent */
@@ -35,3 +37,7 @@ uint64_t net_delay(struct sim *s); /* draws that of one frame */
 /* Sends a copy from the other end. A loose frame keeps no order once it has left. */
 void net_post_frame(struct sim_conn *to, struct bytes frame, bool loose, uint64_t delay);
 void net_send_raft(struct sim *s, struct sim_conn *to, struct bytes frame); /* a RAFT_BATCH */
+
+uint64_t net_distance(const struct sim_conn *c); /* the further delay between its two ends */
+void net_measure_path(struct sim_conn *c);       /* before it sends */
+struct net_backlog net_backlog_of(const struct net_conn *nc);

@@ -250,6 +250,7 @@ struct sim_node {
         unsigned miss_one_in;
         uint64_t read_time; /* mean */
         GQueue reads;       /* under way */
+        uint64_t submitted;
     } cold;
     struct net *net;
     struct rng rng;
@@ -337,6 +338,7 @@ struct sim {
     /* A script's: a node sends this message; whether the network loses it. */
     void (*on_message)(struct sim_node *sn, unsigned to, const struct raft_wire *m);
     bool (*loses)(struct sim *s, const struct raft_wire *m);
+    void (*on_log)(struct sim_node *sn, const char *text); /* a script's */
     void *user;
 };
 
@@ -462,9 +464,11 @@ struct store *state_real(struct sim_node *sn, uint32_t gid); /* NULL: it is not 
 /* --- cold.c --- */
 
 void cold_init(struct sim_node *sn); /* of a new disk */
-/* As store_maker.submit_read and forget_read. */
+void cold_miss_always(struct sim_node *sn);
+/* As store_maker.submit_read, forget_read and oldest_read. */
 void cold_submit(struct sim_node *sn, struct store_job *j, bool urgent);
 void cold_forget(struct sim_node *sn, struct store_job *j);
+uint64_t cold_oldest(struct sim_node *sn);
 void cold_abandon(struct sim_node *sn); /* as state_abandon */
 
 /* --- check.c --- */

@@ -438,6 +438,11 @@ static void maker_forget_read(struct store_maker *m, struct store_job *j)
     cold_forget(owner_of(m), j);
 }
 
+static uint64_t maker_oldest_read(struct store_maker *m)
+{
+    return cold_oldest(owner_of(m));
+}
+
 static void maker_poll(struct store_maker *m)
 {
 }
@@ -475,6 +480,7 @@ void state_init(struct sim_node *sn)
     m->maker.submit = maker_submit;
     m->maker.submit_read = maker_submit_read;
     m->maker.forget_read = maker_forget_read;
+    m->maker.oldest_read = maker_oldest_read;
     m->maker.poll = maker_poll;
     m->maker.drain = maker_drain;
     m->maker.image_open = maker_image_open;

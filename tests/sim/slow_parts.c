@@ -1,0 +1,501 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * One slow disk or link costs no more than its node's death, and that node names it. Equal parts, however
+ * slow, change nothing. In every script, no replica may move, and no sound node may get a verdict.
+ *
+ *     slow_parts           all scripts, but of each slow part's variants only one, which the seed chooses
+ *     slow_parts PATTERN   all that match; RAFTFS_SEED=n replays, RAFTFS_SIM_LOG=1 prints everything
+ */
+#include <stdio.h>
+#include "cluster/base/level.h"
+#include "tests/sim/slow_script.h"
+
+#define NOTICE  SEC(10) /* of load, until a slow node is named and leads nothing */
+#define VERDICT SEC(60) /* beyond the last evidence, at first */
+#define SLOW    (RATE / 10)
+#define LOSS    100000
+
+#define DEFECT(id, ...) static const struct defect id = {.name = #id, __VA_ARGS__}
+
+DEFECT(slow_syncs, .verdict = SLOW_DISK, .sync_delay = MS(350));
+DEFECT(varying_syncs, .verdict = SLOW_DISK, .sync_delay = MS(10), .sync_jitter = MS(190));
+DEFECT(a_slow_disk, .verdict = SLOW_DISK, .tolerated = SLOW_READS, .disk_rate = SLOW);
+DEFECT(slow_reads, .verdict = SLOW_READS, .read_time = MS(300));
+DEFECT(a_slow_link, .verdict = SLOW_LINK, .out.rate = SLOW, .in.rate = SLOW);
+DEFECT(a_slow_link_out, .verdict = SLOW_LINK, .out.rate = SLOW);
+DEFECT(a_slow_link_in, .verdict = SLOW_LINK, .in.rate = SLOW);
+DEFECT(a_lossy_link, .verdict = LOSSY_LINK, .tolerated = SLOW_LINK, .out.loss = LOSS,
+       .in.loss = LOSS);
+DEFECT(a_lossy_link_in, .verdict = LOSSY_LINK, .tolerated = SLOW_LINK, .in.loss = LOSS);
+DEFECT(some_loss, .out.loss = LOSS / 10, .in.loss = LOSS / 5);
+DEFECT(a_long_distance, .distance = MS(40));
+
+enum onset { UNDER_LOAD, WHILE_IDLE, FROM_THE_START, ONSETS };
+
+struct script {
+    const char *name;
+    void (*play)(struct sim *s, const struct script *c);
+    const struct defect *defect;
+    unsigned nodes;     /* 0: three */
+    unsigned old_nodes; /* the last ones have level 9 */
+    unsigned groups;    /* besides group 0 */
+    unsigned heal_after_s;
+    bool at_follower;
+    enum onset onset;
+};
+
+/* The node that gets the defect. When a script begins, it leads group 0 unless at_follower is set. */
+static unsigned victim(const struct sim *s, const struct script *c)
+{
+    return 1 + (unsigned)(s->options.seed % (s->n - c->old_nodes));
+}
+
+static void set_all(struct sim *s, const struct defect *d)
+{
+    for (unsigned id = 1; id <= s->n; id++)
+        set_parts(s, id, d);
+}
+
+static void speed_up_links(struct sim *s)
+{
+    for (unsigned machine = 0; machine <= s->n; machine++)
+        bandwidth_set(s, machine, 6 * RATE);
+}
+
+static void expect_named(struct sim *s, unsigned id, const struct defect *d)
+{
+    const uint64_t began = s->now;
+    PASS_UNTIL(s, NOTICE, trial_of(s)->verdicts[id] & d->verdict);
+    expect_within(s, "named", s->now - began, NOTICE);
+}
+
+static void expect_named_and_deposed(struct sim *s, unsigned id, const struct defect *d)
+{
+    const uint64_t began = s->now;
+    expect_named(s, id, d);
+    PASS_UNTIL(s, NOTICE - (s->now - began), !leads_any(s, id) && host_leader(s));
+    expect(s, !leads_any(s, id), "it leads nothing");
+}
+
+static void expect_no_term_for(struct sim *s, uint64_t time)
+{
+    const uint64_t terms = sum_of_terms(s);
+    reset_writers(s);
+    pass(s, time);
+    printf(" new terms %u; held %u ms;", (unsigned)(sum_of_terms(s) - terms),
+           (unsigned)(longest_hold(s) / MS(1)));
+    expect(s, sum_of_terms(s) == terms, "no new term");
+}
+
+/* Until the next term begins, because a split vote may take any time. */
+static void expect_election_within(struct sim *s, uint64_t limit)
+{
+    const uint64_t began = s->now, terms = sum_of_terms(s);
+    PASS_UNTIL(s, SEC(20), sum_of_terms(s) > terms);
+    expect_within(s, "election", s->now - began, limit);
+}
+
+/* --- what users see --------------------------------------------------------------------------- */
+
+static void a_copy_onto_busy_hard_disks_keeps_half_its_rate(struct sim *s, const struct script *c)
+{
+    set_all(s, &varying_syncs);
+    const struct bulk_writer *load = start_load(s, &varying_syncs);
+    pass(s, SEC(3));
+    expect_percent_of_yardstick(s, &varying_syncs, load, 50);
+}
+
+/* It arrives at 3 MiB/s, for which all links and disks have the bandwidth. Returns the slow node. */
+static unsigned back_up_beside_a_slow_follower(struct sim *s)
+{
+    const unsigned slow = a_follower(s);
+    set_defect(s, slow, &slow_syncs);
+    speed_up_links(s);
+    struct bulk_writer *backup = start_client(s, KIB(64), 1);
+    pass(s, SEC(8));
+    backup->window = 0;
+    return slow;
+}
+
+static void a_death_beside_a_slow_follower_holds_no_save_for_long(struct sim *s,
+                                                                  const struct script *c)
+{
+    const unsigned slow = back_up_beside_a_slow_follower(s);
+    host_stop(sim_node(s, 1 + 2 + 3 - slow - host_leader(s)), END_KILLED);
+    reset_writers(s);
+    PASS_UNTIL(s, SEC(100), writer(s, 0)->answers > 2);
+    expect_within(s, "save", longest_hold(s), SEC(5));
+}
+
+static void a_copy_takes_seconds_although_the_leader_has_a_bad_cable(struct sim *s,
+                                                                     const struct script *c)
+{
+    DEFECT(a_bad_cable, .verdict = SLOW_LINK, .out.rate = 1250000, .in.rate = 1250000);
+    speed_up_links(s);
+    set_defect(s, victim(s, c), &a_bad_cable);
+    const struct bulk_writer *copy = start_load(s, &a_bad_cable);
+    const uint64_t began = s->now;
+    PASS_UNTIL(s, SEC(100), copy->written >= MIB(24));
+    expect_within(s, "24 MiB", s->now - began, NOTICE + SEC(2));
+}
+
+/* --- one slow node ---------------------------------------------------------------------------- */
+
+static void one_slow_part_is_named_and_cheap(struct sim *s, const struct script *c)
+{
+    const unsigned id = victim(s, c);
+    if (c->onset == WHILE_IDLE) {
+        bulk_last(s);
+        pass(s, SEC(5));
+        set_defect(s, id, c->defect);
+        pass(s, SEC(15));
+    }
+    const uint64_t terms = sum_of_terms(s);
+    const struct bulk_writer *load = start_load(s, c->defect);
+    if (c->onset == UNDER_LOAD) {
+        pass(s, SEC(1) + rng_below(&s->rng, MS(500)));
+        set_defect(s, id, c->defect);
+    }
+    if (c->at_follower && c->defect == &a_slow_link_out) /* it need not send enough to notice */
+        pass(s, NOTICE / 2);
+    else
+        expect_named_and_deposed(s, id, c->defect);
+    const bool has_led = leads_any(s, id);
+    expect_percent_of_yardstick(s, c->defect, load, 80);
+    expect(s, has_led || !leads_any(s, id), "it does not lead again");
+    expect(s, !c->at_follower || sum_of_terms(s) == terms, "no new term");
+}
+
+static void syncs_that_take_ten_times_as_long_are_named(struct sim *s, const struct script *c)
+{
+    DEFECT(a_hard_disk, .sync_delay = MS(10));
+    DEFECT(a_worn_disk, .verdict = SLOW_DISK, .sync_delay = MS(100));
+    set_all(s, &a_hard_disk);
+    set_defect(s, victim(s, c), &a_worn_disk);
+    expect_named_and_deposed(s, victim(s, c), &a_worn_disk);
+}
+
+static void a_follower_with_slow_syncs_has_a_bounded_lag(struct sim *s, const struct script *c)
+{
+    const unsigned slow = back_up_beside_a_slow_follower(s);
+    const raft_index goal = status_of(s, host_leader(s), 0).commit;
+    const uint64_t began = s->now;
+    PASS_UNTIL(s, SEC(100), status_of(s, slow, 0).persisted >= goal);
+    expect_within(s, "lag", s->now - began, SEC(3));
+}
+
+static void a_leader_with_a_hung_disk_is_deposed_at_once(struct sim *s, const struct script *c)
+{
+    trial_of(s)->allowed[victim(s, c)] = SLOW_DISK;
+    sim_node(s, victim(s, c))->disk->hung_until = s->now + SEC(5);
+    expect_election_within(s, MS(800));
+}
+
+/* Every node leads a group, and so has a full connection to the slow one. */
+static void no_other_node_is_blamed_for(struct sim *s, const struct script *c)
+{
+    for (unsigned i = 0; i < c->groups; i++)
+        add_writer(s, i, 0, LARGE_BYTES)->window = 3;
+    await_sessions(s);
+    set_defect(s, victim(s, c), c->defect);
+    expect_named_and_deposed(s, victim(s, c), c->defect);
+    pass(s, NOTICE / 2);
+}
+
+static void healing_moves_no_replica_off_a_slow_node(struct sim *s, const struct script *c)
+{
+    const unsigned id = host_leader_of(s, 1);
+    set_defect(s, id, &slow_syncs);
+    expect_named_and_deposed(s, id, &slow_syncs);
+    pass(s, 4 * SEC(c->heal_after_s));
+}
+
+/* --- no verdict ------------------------------------------------------------------------------- */
+
+static void nothing_changes_if_all_nodes_have(struct sim *s, const struct script *c)
+{
+    start_load(s, c->defect);
+    pass(s, SEC(1));
+    set_all(s, c->defect);
+    expect_no_term_for(s, NOTICE);
+}
+
+static void nothing_changes_if_a_client_has(struct sim *s, const struct script *c)
+{
+    start_load(s, c->defect);
+    set_parts(s, 0, c->defect);
+    expect_no_term_for(s, NOTICE);
+}
+
+static void a_distant_leader_is_not_slow(struct sim *s, const struct script *c)
+{
+    set_parts(s, victim(s, c), &a_long_distance);
+    start_load(s, &a_long_distance);
+    expect_no_term_for(s, NOTICE);
+}
+
+static void a_distant_follower_is_not_slow(struct sim *s, const struct script *c)
+{
+    a_distant_leader_is_not_slow(s, c);
+}
+
+/* The leader's reads and syncs wait for over 100 ms, and those of the others do not. */
+static void hot_reads_condemn_no_sound_disk(struct sim *s, const struct script *c)
+{
+    DEFECT(a_modest_disk, .disk_rate = RATE);
+    set_all(s, &a_modest_disk);
+    start_client(s, 0, 32);
+    expect_no_term_for(s, NOTICE);
+    expect(s, sim_node(s, victim(s, c))->disk->busy_until > s->now + MS(100), "a busy disk");
+}
+
+/* --- nobody is better ------------------------------------------------------------------------- */
+
+/* Afterwards its disk is sound, and the verdict lasts. */
+static void condemn(struct sim *s, unsigned id)
+{
+    set_defect(s, id, &slow_syncs);
+    expect_named(s, id, &slow_syncs);
+    set_sound(s, id);
+}
+
+static void condemn_all(struct sim *s, unsigned leader)
+{
+    for (unsigned i = 0; i < s->n; i++) {
+        condemn(s, (leader + i) % s->n + 1);
+        pass(s, SEC(3));
+    }
+}
+
+static void a_group_of_slow_voters_keeps_its_leader(struct sim *s, const struct script *c)
+{
+    const uint64_t terms = sum_of_terms(s);
+    condemn_all(s, victim(s, c));
+    pass(s, NOTICE);
+    expect(s, sum_of_terms(s) == terms, "no new term");
+}
+
+static void a_group_of_sound_voters_fails_over_in_one_timeout(struct sim *s, const struct script *c)
+{
+    AWAIT(s, SEC(5), host_leader(s));
+    host_stop(sim_node(s, host_leader(s)), END_KILLED);
+    expect_election_within(s, MS(1250)); /* the longest election timeout */
+}
+
+static void a_group_of_slow_voters_fails_over_as_fast(struct sim *s, const struct script *c)
+{
+    condemn_all(s, victim(s, c));
+    a_group_of_sound_voters_fails_over_in_one_timeout(s, c);
+}
+
+/* A majority cannot be drained, so the third node dies. */
+static void a_slow_node_leads_rather_than_a_drained_one(struct sim *s, const struct script *c)
+{
+    const unsigned sound = host_leader(s), slow = a_follower(s);
+    drain(s, 1 + 2 + 3 - sound - slow);
+    condemn(s, slow);
+    host_stop(sim_node(s, sound), END_KILLED);
+    const uint64_t began = s->now;
+    PASS_UNTIL(s, NOTICE, host_leader(s) == slow);
+    expect_within(s, "leads", s->now - began, NOTICE);
+    expect_no_term_for(s, NOTICE);
+}
+
+/* --- recovery --------------------------------------------------------------------------------- */
+
+static void a_verdict_lasts_a_minute_and_doubles_with_each_relapse(struct sim *s,
+                                                                   const struct script *c)
+{
+    const unsigned id = victim(s, c);
+    for (uint64_t due = VERDICT; due <= 4 * VERDICT; due *= 2) {
+        writer(s, 0)->window = 1;
+        condemn(s, id);
+        const uint64_t began = s->now;
+        pass(s, SEC(5));
+        bulk_last(s);
+        PASS_UNTIL(s, 2 * due, trial_of(s)->verdicts[id] == 0);
+        expect_within(s, "cleared", s->now - began, due + NOTICE);
+        expect(s, s->now - began > due - SEC(2), "the verdict lasts");
+    }
+}
+
+static void a_node_leads_again_after_it_has_recovered(struct sim *s, const struct script *c)
+{
+    const unsigned id = host_leader_of(s, 1);
+    set_defect(s, id, &slow_syncs);
+    expect_named_and_deposed(s, id, &slow_syncs);
+    set_sound(s, id);
+    const uint64_t began = s->now;
+    pass(s, SEC(5));
+    bulk_last(s);
+    PASS_UNTIL(s, 2 * VERDICT, leads_any(s, id));
+    expect_within(s, "leads", s->now - began, 2 * VERDICT);
+    expect(s, s->now - began > VERDICT - SEC(2), "it waits for the verdict's end");
+}
+
+/* The node gets the leadership back whenever it has no verdict. The load pauses while it is sound. */
+static void flap(struct sim *s, const struct script *c, unsigned times, uint64_t sound_for,
+                 unsigned most)
+{
+    const struct trial *t = s->user;
+    const unsigned id = victim(s, c);
+    unsigned lost = 0;
+    for (unsigned i = 0; i < times; i++) {
+        if (t->verdicts[id] == 0)
+            move_leader(s, id);
+        const bool has_led = leads_any(s, id);
+        writer(s, 0)->window = 1;
+        set_defect(s, id, &slow_syncs);
+        pass(s, SEC(6));
+        set_sound(s, id);
+        bulk_last(s);
+        pass(s, sound_for);
+        lost += has_led && !leads_any(s, id);
+    }
+    printf(" leaderships lost %u; hand-overs %u;", lost, t->hand_overs);
+    expect(s, lost > 0 && t->hand_overs > 0, "a hand-over");
+    expect(s, lost <= most, "few hand-overs");
+}
+
+static void a_disk_that_flaps_quickly_costs_one_hand_over(struct sim *s, const struct script *c)
+{
+    flap(s, c, 8, SEC(6), 1);
+}
+
+/* The third verdict outlasts the pause. */
+static void hand_overs_grow_logarithmically_under_slow_flaps(struct sim *s, const struct script *c)
+{
+    flap(s, c, 5, 2 * VERDICT + NOTICE, 3);
+}
+
+/* --- older nodes ------------------------------------------------------------------------------ */
+
+static void a_slow_leader_is_named_beside_an_older_node(struct sim *s, const struct script *c)
+{
+    set_defect(s, victim(s, c), &slow_syncs);
+    expect_named_and_deposed(s, victim(s, c), &slow_syncs);
+}
+
+/* Nobody sends it figures to compare with. */
+static void the_only_new_node_gets_no_verdict_for(struct sim *s, const struct script *c)
+{
+    start_load(s, c->defect);
+    set_parts(s, victim(s, c), c->defect);
+    expect_no_term_for(s, NOTICE);
+}
+
+static void nothing_changes_if_an_older_follower_has(struct sim *s, const struct script *c)
+{
+    start_load(s, c->defect);
+    set_parts(s, s->n, c->defect);
+    expect_no_term_for(s, NOTICE);
+}
+
+/* --- runs ------------------------------------------------------------------------------------- */
+
+#define PLAY(f)       .name = #f, .play = f
+#define WITH(f, what) .name = #f "_" #what, .play = (f), .defect = &(what)
+
+static const struct script scripts[] = {
+    {PLAY(a_copy_onto_busy_hard_disks_keeps_half_its_rate)},
+    {PLAY(a_death_beside_a_slow_follower_holds_no_save_for_long)},
+    {PLAY(a_copy_takes_seconds_although_the_leader_has_a_bad_cable)},
+    {PLAY(syncs_that_take_ten_times_as_long_are_named)},
+    {PLAY(a_follower_with_slow_syncs_has_a_bounded_lag)},
+    {PLAY(a_leader_with_a_hung_disk_is_deposed_at_once)},
+    {WITH(no_other_node_is_blamed_for, a_slow_link), .groups = 3},
+    {WITH(no_other_node_is_blamed_for, a_lossy_link), .groups = 3},
+    {PLAY(healing_moves_no_replica_off_a_slow_node), .nodes = 5, .groups = 1, .heal_after_s = 3},
+    {WITH(nothing_changes_if_all_nodes_have, slow_syncs)},
+    {WITH(nothing_changes_if_all_nodes_have, varying_syncs)},
+    {WITH(nothing_changes_if_all_nodes_have, a_slow_disk)},
+    {WITH(nothing_changes_if_all_nodes_have, slow_reads)},
+    {WITH(nothing_changes_if_all_nodes_have, a_slow_link)},
+    {WITH(nothing_changes_if_all_nodes_have, some_loss)},
+    {WITH(nothing_changes_if_a_client_has, a_slow_link)},
+    {WITH(nothing_changes_if_a_client_has, a_lossy_link)},
+    {PLAY(a_distant_leader_is_not_slow)},
+    {PLAY(a_distant_follower_is_not_slow), .at_follower = true},
+    {PLAY(hot_reads_condemn_no_sound_disk)},
+    {PLAY(a_group_of_slow_voters_keeps_its_leader)},
+    {PLAY(a_group_of_sound_voters_fails_over_in_one_timeout)},
+    {PLAY(a_group_of_slow_voters_fails_over_as_fast)},
+    {PLAY(a_slow_node_leads_rather_than_a_drained_one)},
+    {PLAY(a_verdict_lasts_a_minute_and_doubles_with_each_relapse)},
+    {PLAY(a_node_leads_again_after_it_has_recovered), .groups = 3},
+    {PLAY(a_disk_that_flaps_quickly_costs_one_hand_over)},
+    {PLAY(hand_overs_grow_logarithmically_under_slow_flaps)},
+    {PLAY(a_slow_leader_is_named_beside_an_older_node), .nodes = 5, .old_nodes = 1},
+    {WITH(the_only_new_node_gets_no_verdict_for, varying_syncs), .old_nodes = 2},
+    {WITH(the_only_new_node_gets_no_verdict_for, a_slow_link), .old_nodes = 2},
+    {WITH(nothing_changes_if_an_older_follower_has, a_slow_link), .old_nodes = 1},
+};
+
+struct suite {
+    uint64_t seed;
+    const char *pattern; /* or NULL */
+    unsigned ran, failed;
+};
+
+static void run(struct suite *suite, const struct script *c)
+{
+    if (suite->pattern && !g_pattern_match_simple(suite->pattern, c->name))
+        return;
+    struct sim *s = trial_create(c->name, suite->seed,
+                                 (struct profile){.nodes = c->nodes ? c->nodes : 3,
+                                                  .groups = c->groups,
+                                                  .heal_after_s = c->heal_after_s});
+    const unsigned id = victim(s, c), leader = c->at_follower ? id % s->n + 1 : id;
+    printf("%s:", c->name);
+    for (unsigned i = 0; i < c->old_nodes; i++)
+        sim_node(s, s->n - i)->level_max = LEVEL_9;
+    if (c->onset == FROM_THE_START)
+        set_defect(s, id, c->defect);
+    trial_set_up(s);
+    move_leader(s, leader);
+    CHECK(s, host_leader(s) == leader || c->onset == FROM_THE_START, "n%u does not lead", leader);
+    pass(s, SEC(1));
+    c->play(s, c);
+    suite->ran++;
+    suite->failed += !trial_judge(s);
+    trial_destroy(s);
+}
+
+static void run_variants(struct suite *suite, const struct defect *d, bool at_follower)
+{
+    static const char *const onsets[] = {"under_load", "while_idle", "from_the_start"};
+    const unsigned variants = 2 * ONSETS,
+                   chosen = (unsigned)(hash_u64(suite->seed, suite->ran) % variants);
+    for (unsigned i = 0; i < variants; i++) {
+        struct script c = {.play = one_slow_part_is_named_and_cheap,
+                           .defect = d,
+                           .nodes = i < ONSETS ? 3 : 5,
+                           .at_follower = at_follower,
+                           .onset = i % ONSETS};
+        g_autofree char *name =
+            g_strdup_printf("a_%s_of_%u_gets_%s_%s", at_follower ? "follower" : "leader", c.nodes,
+                            d->name, onsets[c.onset]);
+        c.name = name;
+        if (suite->pattern || i == chosen)
+            run(suite, &c);
+    }
+}
+
+int main(int argc, char **argv)
+{
+    static const struct defect *const defects[] = {&slow_syncs,      &a_slow_disk,    &a_slow_link,
+                                                   &a_slow_link_out, &a_slow_link_in, &a_lossy_link,
+                                                   &a_lossy_link_in};
+    struct suite suite = {.seed = script_seed(), .pattern = argc > 1 ? argv[1] : NULL};
+    trace_catch_signals();
+    for (size_t i = 0; i < ARRAY_LEN(scripts); i++)
+        run(&suite, &scripts[i]);
+    for (size_t i = 0; i < ARRAY_LEN(defects); i++) {
+        run_variants(&suite, defects[i], false);
+        run_variants(&suite, defects[i], true);
+    }
+    run_variants(&suite, &slow_reads, false);
+    printf("seed %" G_GUINT64_FORMAT ": %u scripts, %u failed\n", suite.seed, suite.ran,
+           suite.failed);
+    return suite.ran == 0 || suite.failed > 0;
+}
