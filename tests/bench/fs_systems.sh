@@ -191,15 +191,6 @@ moosefs_mount() { on "$client" mfsmount "$at" -H "$subnet.1" -o mfsnice=0; }
 
 # --- any system ---
 
-system_select() { # SYSTEM: sets $kind and $build
-    kind=${1%%@*}
-    case $1 in
-    *@/*) build=${1#*@} ;;
-    *@*) build=$top/${1#*@} ;;
-    *) build=$bin ;;
-    esac
-}
-
 system_is_installed() {
     system_select "$1"
     [ -x "$build/fs/fuse/raftfs" ] || fail "no raftfs in $build"

@@ -24,12 +24,10 @@ groups=
 need_fuse
 small_files=200
 
-record() { # ROW VALUE
+record() { # ROW VALUE; a median would hide rare events, so a ROW that ends with ", all runs" is summed
     printf '%s\t%s\t%s\n' "$1" "$system" "$2" >>results
     echo "run $run, $system, $1: $2" >&2
 }
-quotient() { awk "BEGIN { printf \"%.2f\", ($1) / ($2) }"; }
-elections() { cat n?.log 2>/dev/null | grep -c ' lead gid='; }
 
 transfer() {
     what=$1 bytes=$(($2 << 20))
@@ -74,12 +72,14 @@ beside() {
     record "$title, longest ms" "$longest"
 }
 
+total() { awk '{ sum += $1 } END { print NR ? sum : "-" }'; }
 table() {
     echo "Measure$installed" | tr ' ' '\t'
     cut -f 1 results | awk '!seen[$0]++' | while read -r row; do
         printf %s "$row"
+        case $row in *', all runs') summary=total ;; *) summary=median ;; esac
         for system in $installed; do
-            printf '\t%s' "$(awk -F '\t' -v row="$row" -v of="$system" '$1 == row && $2 == of { print $3 }' results | median)"
+            printf '\t%s' "$(awk -F '\t' -v row="$row" -v of="$system" '$1 == row && $2 == of { print $3 }' results | $summary)"
         done
         echo
     done

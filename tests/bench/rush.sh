@@ -32,5 +32,6 @@ measure() {
     for way in write read; do
         beside save "beside the ${way}s" transfer $way $((2 * count * file_mb)) all_at_once ${way}_file
     done
+    case $kind in moosefs | ceph) ;; *) record 'slow parts reported, all runs' "$(slow_verdicts)" ;; esac
 }
 compare measure

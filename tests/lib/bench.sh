@@ -8,6 +8,9 @@
 #
 #   median                     of numbers, one a line
 #   now | since BEGIN          seconds, with their fraction
+#   quotient A B               of two expressions, with two decimals
+#   elections | slow_verdicts  how often the nodes have logged that they lead, or that a disk or link is slow
+#   system_select KIND[@DIR]   sets $kind, and $build to that build directory or ours
 
 : "${groups=0}"
 . "$(dirname "$0")/../sh/lib.sh"
@@ -21,6 +24,19 @@ done
 now() { date +%s.%N; }
 since() { echo "$(now) $1" | awk '{ printf "%.3f\n", $1 - $2 }'; }
 median() { sort -g | awk '{ v[NR] = $1 } END { if (NR) print v[int((NR + 1) / 2)] }'; }
+quotient() { awk "BEGIN { printf \"%.2f\", ($1) / ($2) }"; }
+elections() { cat n?.log 2>/dev/null | grep -c ' lead gid='; }
+slow_verdicts() { cat n?.log 2>/dev/null | grep -c ' slow part='; }
+
+# shellcheck disable=SC2034 # for the caller
+system_select() {
+    kind=${1%%@*}
+    case $1 in
+    *@/*) build=${1#*@} ;;
+    *@*) build=$top/${1#*@} ;;
+    *) build=$bin ;;
+    esac
+}
 
 # Not every kernel has netem. So what this namespace sends to 127.0.0.1 goes out through a tun device, and slowlan
 # returns it to the same device later.

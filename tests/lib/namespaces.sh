@@ -17,6 +17,8 @@
 #   net_heal              all links work again
 #   net_limit MBIT        each link carries so many Mbit/s in each direction
 #   net_unlimit           removes these limits
+#   limit_link X MBIT | unlimit_link X     the same for one link. It queues $queue_ms, 30 by default
+#   lose_packets X PERCENT | keep_packets X   its link loses so many at random, in each direction
 #   net_sent              prints the bytes that all have sent
 #   limit_device MBIT DEVICE [NAMESPACE]   limits what any device sends; needs no net_make
 
@@ -81,15 +83,19 @@ net_heal() {
     :
 }
 
-limit_device() { tc ${3:+-n "$3"} qdisc replace dev "$2" root tbf rate "${1}mbit" burst 64k latency 30ms; }
-net_limit() {
-    for x in $net_names; do
-        limit_device "$1" eth0 "$net_tag.$x" && limit_device "$1" "p$x" "$net_tag.s" || skip "cannot limit a link"
+limit_device() { tc ${3:+-n "$3"} qdisc replace dev "$2" root tbf rate "${1}mbit" burst 64k latency "${queue_ms:-30}ms"; }
+limit_link() { limit_device "$2" eth0 "$net_tag.$1" && limit_device "$2" "p$1" "$net_tag.s" || skip "cannot limit a link"; }
+unlimit_link() { tc -n "$net_tag.$1" qdisc del dev eth0 root && tc -n "$net_tag.s" qdisc del dev "p$1" root || fail "tc"; }
+net_limit() { for x in $net_names; do limit_link "$x" "$1"; done; }
+net_unlimit() { for x in $net_names; do unlimit_link "$x"; done; }
+
+# Not every kernel has netem. So a BPF program loads a random number, compares it, and returns "pass" or "drop".
+lose_packets() {
+    tc -n "$net_tag.s" qdisc add dev "p$1" clsact || skip "cannot filter packets"
+    for direction in ingress egress; do
+        tc -n "$net_tag.s" filter add dev "p$1" $direction bpf direct-action \
+            bytecode "4,32 0 0 $((0xfffff038)),37 0 1 $(($2 * 0xffffffff / 100)),6 0 0 0,6 0 0 2" || skip "cannot filter packets"
     done
 }
-net_unlimit() {
-    for x in $net_names; do
-        tc -n "$net_tag.$x" qdisc del dev eth0 root && tc -n "$net_tag.s" qdisc del dev "p$x" root || fail "tc"
-    done
-}
+keep_packets() { tc -n "$net_tag.s" qdisc del dev "p$1" clsact || fail "tc"; }
 net_sent() { ip -n "$net_tag.s" -json -stats link show master br0 | jq 'map(.stats64.rx.bytes) | add'; }

@@ -12,6 +12,8 @@
  *   hung-PID  syncs of that process wait until it is removed; those on its loop are only slow, so
  *           that the node goes on answering
  *   slow-sync  while it exists, each sync takes 10 ms longer
+ *   speed-PID  holds "LEAST MOST READ WRITE": each sync of that process takes LEAST to MOST ms longer,
+ *           and its reads and writes take turns at these rates in KiB/s; 0 is no limit
  *   reads   each read that waits appends a line: its process, and "loop" or "thread"
  *   loop-stacks  with seeks, each such read on a loop appends its call stack, for addr2line
  *   unreadable  holds "TEXT FROM TO": these bytes of each file with TEXT in its path give EIO
@@ -37,6 +39,8 @@
 #define READ_US 10000
 #define SYNC_US 10000
 #define SEEK_US 8000
+
+#define LINE_BYTES 200
 
 #define PAGE             4096
 #define CACHE_PAGES      2048
@@ -77,14 +81,23 @@ static bool waits(int fd)
     return is_stuck(fd) || (is_set("slow") && (has_suffix(fd, ".pages") || has_suffix(fd, ".sst")));
 }
 
+static bool read_control(const char *name, char ret_line[LINE_BYTES])
+{
+    char path[PATH_MAX];
+    const int fd = open(control(path, name), O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return false;
+    const ssize_t n = read(fd, ret_line, LINE_BYTES - 1);
+    ret_line[n > 0 ? n : 0] = '\0';
+    close(fd);
+    return true;
+}
+
 static bool is_unreadable(int fd, off_t from, off_t to)
 {
-    char link[40], path[PATH_MAX], line[200] = "", *rest;
-    int rule = open(control(path, "unreadable"), O_RDONLY | O_CLOEXEC);
-    if (rule < 0)
+    char link[40], path[PATH_MAX], line[LINE_BYTES], *rest;
+    if (!read_control("unreadable", line))
         return false;
-    (void)!read(rule, line, sizeof(line) - 1);
-    close(rule);
     (void)snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
     const ssize_t n = readlink(link, path, sizeof(path));
     const size_t len = strcspn(line, " ");
@@ -179,6 +192,51 @@ static void read_from_disk(struct pages p)
     add_to_cache(p);
 }
 
+/* --- a disk of a given speed ------------------------------------------------------------------ */
+
+struct speed {
+    unsigned least_sync_ms, most_sync_ms, read_kib, write_kib;
+};
+
+static struct speed speed(void)
+{
+    char name[32], line[LINE_BYTES], *rest = line;
+    struct speed s = {0};
+    (void)snprintf(name, sizeof(name), "speed-%d", getpid());
+    if (read_control(name, line)) {
+        s.least_sync_ms = (unsigned)strtoul(rest, &rest, 10);
+        s.most_sync_ms = (unsigned)strtoul(rest, &rest, 10);
+        s.read_kib = (unsigned)strtoul(rest, &rest, 10);
+        s.write_kib = (unsigned)strtoul(rest, &rest, 10);
+    }
+    return s;
+}
+
+static void delay_sync(void)
+{
+    const struct speed s = speed();
+    if (s.most_sync_ms)
+        usleep(1000 * (s.least_sync_ms + arc4random_uniform(s.most_sync_ms - s.least_sync_ms + 1)));
+    if (is_set("slow-sync"))
+        usleep(SYNC_US);
+}
+
+enum direction { READ, WRITE };
+
+/* Returns `n`, the result of a call, once the disk has had the time for so many bytes. */
+static ssize_t delay_transfer(enum direction direction, ssize_t n)
+{
+    if (n <= 0)
+        return n;
+    const unsigned kib = direction == READ ? speed().read_kib : speed().write_kib;
+    if (kib) {
+        pthread_mutex_lock(&head_lock);
+        usleep((useconds_t)(n * 1000000 / 1024 / kib));
+        pthread_mutex_unlock(&head_lock);
+    }
+    return n;
+}
+
 /* --- the calls -------------------------------------------------------------------------------- */
 
 ssize_t pread(int fd, void *buf, size_t nbytes, off_t offset)
@@ -196,7 +254,7 @@ ssize_t pread(int fd, void *buf, size_t nbytes, off_t offset)
             usleep(READ_US);
         while (is_stuck(fd));
     }
-    return syscall(SYS_pread64, fd, buf, nbytes, offset);
+    return delay_transfer(READ, syscall(SYS_pread64, fd, buf, nbytes, offset));
 }
 
 ssize_t pread64(int fd, void *buf, size_t nbytes, off64_t offset)
@@ -211,7 +269,7 @@ ssize_t preadv2(int fp, const struct iovec *iovec, int count, off_t offset, int 
     for (int i = 0; i < count; i++)
         n += iovec[i].iov_len;
     const bool needs_disk = misses(fp, offset, n, &missed);
-    if (flags & RWF_NOWAIT && (needs_disk || waits(fp))) {
+    if (flags & RWF_NOWAIT && (needs_disk || waits(fp) || speed().read_kib)) {
         errno = EAGAIN;
         return -1;
     }
@@ -225,6 +283,26 @@ ssize_t preadv64v2(int fp, const struct iovec *iovec, int count, off64_t offset,
     return preadv2(fp, iovec, count, offset, flags);
 }
 
+ssize_t pwrite(int fd, const void *buf, size_t n, off_t offset)
+{
+    return delay_transfer(WRITE, syscall(SYS_pwrite64, fd, buf, n, offset));
+}
+
+ssize_t pwrite64(int fd, const void *buf, size_t n, off64_t offset)
+{
+    return pwrite(fd, buf, n, offset);
+}
+
+ssize_t pwritev(int fd, const struct iovec *iovec, int count, off_t offset)
+{
+    return delay_transfer(WRITE, syscall(SYS_pwritev, fd, iovec, count, offset, 0L));
+}
+
+ssize_t pwritev64(int fd, const struct iovec *iovec, int count, off64_t offset)
+{
+    return pwritev(fd, iovec, count, offset);
+}
+
 int fdatasync(int fildes)
 {
     char name[32];
@@ -234,14 +312,12 @@ int fdatasync(int fildes)
         if (gettid() == getpid())
             break;
     }
-    if (is_set("slow-sync"))
-        usleep(SYNC_US);
+    delay_sync();
     return (int)syscall(SYS_fdatasync, fildes);
 }
 
 int fsync(int fd)
 {
-    if (is_set("slow-sync"))
-        usleep(SYNC_US);
+    delay_sync();
     return (int)syscall(SYS_fsync, fd);
 }
