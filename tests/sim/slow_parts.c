@@ -244,7 +244,7 @@ static void hot_reads_condemn_no_sound_disk(struct sim *s, const struct script *
 {
     DEFECT(a_modest_disk, .disk_rate = RATE);
     set_all(s, &a_modest_disk);
-    start_client(s, 0, 32);
+    start_client(s, 0, 10);
     expect_no_term_for(s, NOTICE);
     expect(s, sim_node(s, victim(s, c))->disk->busy_until > s->now + MS(100), "a busy disk");
 }
