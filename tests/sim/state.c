@@ -291,7 +291,7 @@ static int maker_open(struct store_maker *m, const char *dir, struct store **ret
     struct sim_node *sn = owner_of(m);
     struct store *real;
     if (sn->opens_fail)
-        return errmsg_set(msg, -ERR_CORRUPT, "a file of the store cannot be read");
+        return errmsg_set(msg, -ERR_CORRUPT, "a file of the store: %s", err_text(ERR_IO));
     if (g_str_has_suffix(dir, ".recv"))
         return open_received(sn, dir, ret, msg);
     uint32_t gid = gid_of(dir);

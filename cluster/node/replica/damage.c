@@ -202,6 +202,13 @@ int damage_put_aside(const struct group *g)
     return err == -ERR_NOT_FOUND ? 0 : err;
 }
 
+/* A store gives one code for a failed read and for wrong bytes, so only the text tells them apart.
+ * Nothing but the time of the refill depends on this. */
+static bool names_read_error(const char *why)
+{
+    return strcasestr(why, err_text(ERR_IO)) != NULL;
+}
+
 int damage_unopened(struct group *g, const char *why, struct errmsg *msg)
 {
     g_autofree char *what = g_strdup_printf("the state store is not readable (%s)", why);
@@ -209,6 +216,8 @@ int damage_unopened(struct group *g, const char *why, struct errmsg *msg)
         return damage_refuse(g, what, msg);
     g->kv = kv_open_blank(g->gid, g->node->config.shards);
     g->store_unopened = true;
+    if (names_read_error(what))
+        refill_await_disk(g);
     replica_mark_store(g, CONDITION_ABSENT);
     node_log(g->node, LOG_ERROR,
              "damaged gid=%u: %s; it is kept and tried again, until the log or another member "

@@ -23,6 +23,9 @@
  * must have a majority without this replica. */
 #define HAND_OVER_AGAIN 4
 #define LEADER_LASTS    4
+/* After a read error in an opening: how long a refill waits, and the pause between attempts meanwhile. */
+#define AWAIT_DISK_MS  30000
+#define QUICK_RETRY_MS 5000
 
 /* All times are ticks. */
 struct refill {
@@ -30,6 +33,8 @@ struct refill {
     uint64_t calm_until; /* a replica that works does not halt before */
     uint64_t replay_at;  /* the log does not fill an empty store again before */
     uint64_t reopen_at;  /* one that has halted by itself tries its store again; 0: not set yet */
+
+    uint64_t await_disk_until; /* 0: no read error has kept the store from opening */
 
     raft_id sender;
     bool has_rejected;
@@ -92,6 +97,16 @@ static void verify_if_due(struct group *g)
         r->verify_at = g->node->now + TICKS(RETRY_MS);
     if (g->node->now >= r->verify_at)
         refill_verify_own(g);
+}
+
+void refill_await_disk(struct group *g)
+{
+    g->refill->await_disk_until = g->node->now + TICKS(AWAIT_DISK_MS);
+}
+
+static bool awaits_disk(const struct group *g)
+{
+    return g->node->now < g->refill->await_disk_until;
 }
 
 /* --- leading ---------------------------------------------------------------------------------- */
@@ -163,7 +178,7 @@ static raft_id wanted_sender(const struct group *g)
 static bool may_choose(const struct group *g)
 {
     if (!group_is_damaged(g) || g->starting || g->rebuild || g->refill->sender != RAFT_NONE ||
-        !space_for_flush(g->node) || transfer_room_waits(g))
+        !space_for_flush(g->node) || transfer_room_waits(g) || awaits_disk(g))
         return false;
     return group_is_halted(g) || (!group_is_paused(g) && g->node->now >= g->refill->calm_until &&
                                   refill_sound_heir(g) == RAFT_NONE);
@@ -377,7 +392,7 @@ static void reopen_if_due(struct group *g)
         r->calm_until = r->reopen_at + TICKS(RETRY_MS);
     }
     if (r->reopen_at == 0)
-        r->reopen_at = g->node->now + TICKS(RETRY_MS);
+        r->reopen_at = g->node->now + (awaits_disk(g) ? TICKS(QUICK_RETRY_MS) : TICKS(RETRY_MS));
     if (g->node->now >= r->reopen_at)
         rebuild_begin(g, REBUILD_OWN, 0);
 }
@@ -417,6 +432,8 @@ void refill_inherit(struct group *g, const struct group *old)
     g->refill->calm_until = old->refill->calm_until;
     g->refill->replay_at = old->refill->replay_at;
     g->refill->has_rejected = group_is_damaged(g) && old->refill->has_rejected;
+    if (g->store_unopened && old->refill->await_disk_until > 0)
+        g->refill->await_disk_until = old->refill->await_disk_until;
 }
 
 static void refill_create(struct group *g)

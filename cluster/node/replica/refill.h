@@ -44,6 +44,9 @@
 extern const struct replica_part refill_part;
 
 void refill_tick(struct group *g); /* also while it is paused */
+/* A read error has kept the store from opening. That may pass, whereas a refill would read all page
+ * files. So for 30 s from the first such failure, the replica only tries its own store, every 5 s. */
+void refill_await_disk(struct group *g);
 /* `g` takes the place of `old`, and remembers what was tried. */
 void refill_inherit(struct group *g, const struct group *old);
 /* Is this leader in contact with a sound voter, to which it can hand over sooner or later? */

@@ -2,6 +2,8 @@
 /* A state store that does not open is kept and tried again, until it is replaced. */
 #include "tests/unit/node/refill_scene.h"
 
+#include <errno.h>
+
 #define RETRIES (2 * TICKS(30000) + A_WHILE) /* ticks, in which a store is tried twice */
 
 static int (*real_open)(struct store_maker *m, const char *dir, struct store **ret,
@@ -101,6 +103,43 @@ TEST(a_store_that_never_opens_is_replaced)
     struct scene *s = three();
     restart_with(s, s->a, open_fails_until_replaced);
     EVENTUALLY(s->c, cluster_logged(s->c, s->a, "repaired gid=0"));
+    assert_all_whole(s);
+}
+
+static int open_meets_eio(struct store_maker *m, const char *dir, struct store **ret,
+                          struct errmsg *msg)
+{
+    const int err = open_fails_until_replaced(m, dir, ret, msg);
+    return err < 0 ? errmsg_set(msg, err, "MANIFEST: %s", strerror(EIO)) : 0;
+}
+
+TEST(a_read_error_that_passes_soon_costs_no_refill)
+{
+    struct scene *s = three();
+    restart_with(s, s->a, open_meets_eio);
+    cluster_run(s->c, TICKS(12000));
+    errors_pass(s);
+    cluster_run(s->c, TICKS(6000));
+    assert_true(is_sound(s, s->a));
+    assert_false(cluster_logged(s->c, s->a, "refill gid=0"));
+    assert_all_whole(s);
+}
+
+TEST(a_read_error_that_stays_delays_the_refill_only_once)
+{
+    struct scene *s = three();
+    restart_with(s, s->a, open_meets_eio);
+    cluster_run(s->c, TICKS(33000));
+    assert_true(cluster_logged(s->c, s->a, "refill gid=0"));
+    assert_all_whole(s);
+}
+
+TEST(a_store_with_wrong_bytes_is_refilled_at_once)
+{
+    struct scene *s = three();
+    restart_with(s, s->a, open_fails_until_replaced);
+    cluster_run(s->c, TICKS(3000));
+    assert_true(cluster_logged(s->c, s->a, "refill gid=0"));
     assert_all_whole(s);
 }
 
@@ -226,6 +265,9 @@ TEST(a_replica_that_the_log_does_not_know_is_a_suspect_if_its_store_does_not_ope
 T_MAIN(T(read_errors_on_all_nodes_pass_without_a_restart),
        T(restarts_during_the_errors_lose_no_store), T(stores_that_fail_while_they_run_come_back),
        T(a_store_that_opens_again_needs_no_repair), T(a_store_that_never_opens_is_replaced),
+       T(a_read_error_that_passes_soon_costs_no_refill),
+       T(a_read_error_that_stays_delays_the_refill_only_once),
+       T(a_store_with_wrong_bytes_is_refilled_at_once),
        T(a_store_that_opens_again_behind_its_log_is_not_used),
        T(a_retry_that_fails_in_another_way_ends_no_node), T(a_retry_does_not_wait_for_room),
        T(an_empty_log_does_not_replace_a_store_that_does_not_open),
