@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: fs
 # PostgreSQL, SQLite, git, Redis, ext4 and write-then-rename run on each kind of mount while mounts crash, sessions end,
-# nodes die and space runs out. They never answer wrongly, lose a durable commit, or stay broken, and they see an error
-# only where raftfs(7) names a loss or an error.
+# nodes die or get slow, and space runs out. They never answer wrongly, lose a durable commit, or stay broken, and they see
+# an error only where raftfs(7) names a loss or an error.
 # See "Real programs" in tests/README.md. The servers are the installed ones, or those that run.sh has unpacked.
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/namespaces.sh"
@@ -33,18 +33,19 @@ seed=$RAFTFS_SEED
 export RAFTFS_KINDS
 say "replay: RAFTFS_SEED=$seed RAFTFS_FAULTS=$RAFTFS_FAULTS RAFTFS_MOUNTS='$RAFTFS_MOUNTS'" \
     "RAFTFS_KINDS='${RAFTFS_KINDS:-}' RAFTFS_PROGRAMS='${RAFTFS_PROGRAMS:-}' RAFTFS_MBIT=${RAFTFS_MBIT:-} sh $0"
+case ${RAFTFS_KINDS:-slow-disk} in *slow-disk* | *flapping-disk*) . "$top/tests/lib/slow_disk.sh" ;; esac
 say "journals: $T/*/journal.log"
 
-# Makes a network namespace, whose link to this one can lose packets. DIR gets the files `network` and `address`.
+# Makes a network namespace, whose link to this one, the router, can fail. DIR gets the files `network`, `device` and `address`.
 make_link() { # DIR DEVICE SUBNET
     far=${T##*/}.$2
     mkdir "$1" && ip netns add "$far" && namespaces="$namespaces $far" && ln -s "/run/netns/$far" "$1/network" &&
-        ip link add "$2" type veth peer name eth0 netns "$far" &&
+        ip link add "$2" type veth peer name eth0 netns "$far" && echo "$2" >"$1/device" &&
         ip address add "$3.1/24" dev "$2" && ip link set "$2" up &&
         ip -n "$far" address add "$3.2/24" dev eth0 && ip -n "$far" link set eth0 up && echo "$3.2" >"$1/address" || return
+    sysctl -q "net.ipv4.conf.$2.forwarding=1" && ip -n "$far" route add default via "$3.1" && ip -n "$far" link set lo up || return
     [ -n "${RAFTFS_MBIT:-}" ] || return 0
-    sysctl -q "net.ipv4.conf.$2.forwarding=1" && ip -n "$far" route add default via "$3.1" && ip -n "$far" link set lo up &&
-        limit_device "$RAFTFS_MBIT" "$2" && limit_device "$RAFTFS_MBIT" eth0 "$far"
+    limit_device "$RAFTFS_MBIT" "$2" && limit_device "$RAFTFS_MBIT" eth0 "$far"
 }
 
 set --
@@ -60,12 +61,8 @@ for kind in $(echo "$RAFTFS_MOUNTS" | tr , ' '); do
     make_link "$lane" "$lane" "10.77.$#" || fail "make the link of $lane"
     members=
     for i in 1 2 3; do
-        address=10.77.$#.1
-        if [ -n "${RAFTFS_MBIT:-}" ]; then # each node has a link too, and this namespace is the router
-            make_link "$lane/machine$i" "lane$#n$i" "10.$((77 + i)).$#" || fail "make the link of n$i"
-            address=$(cat "$lane/machine$i/address")
-        fi
-        members="$members --node n$i=$address:700$i"
+        make_link "$lane/machine$i" "lane$#n$i" "10.$((77 + i)).$#" || fail "make the link of n$i"
+        members="$members --node n$i=$(cat "$lane/machine$i/address"):700$i"
     done
     # shellcheck disable=SC2086 # a list
     raftfsctl init "$T/$lane-cluster" $members >/dev/null || fail "raftfsctl init"
@@ -76,5 +73,5 @@ for kind in $(echo "$RAFTFS_MOUNTS" | tr , ' '); do
     done
 done
 unset PYTHONDONTWRITEBYTECODE # drivers start thousands of times
-LC_ALL=C PYTHONPATH=$top/tests/chaos/features PYTHONPYCACHEPREFIX=$T/bytecode \
+SLOW_DISK_LIBRARY=${slow_disk:-} LC_ALL=C PYTHONPATH=$top/tests/chaos/features PYTHONPYCACHEPREFIX=$T/bytecode \
     python3 "$top/tests/chaos/programs/main.py" "$seed" "$RAFTFS_FAULTS" "$@" || fail "seed $seed"

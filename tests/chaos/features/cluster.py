@@ -27,10 +27,10 @@ def start(log, *command):
 
 
 class Cluster:
-    """Starts the cluster whose files are in the directory `name`. `networks` maps nodes to files of namespaces."""
+    """Starts the cluster whose files are in the directory `name`. `prefix(node)` goes before the command of a node."""
 
-    def __init__(self, name, size, networks=None):
-        self.networks = networks
+    def __init__(self, name, size, prefix=lambda node: ()):
+        self.prefix = prefix
         self.name, self.directory, self.nodes = name, f"{HERE}/{name}", {}
         self.command = "raftfsctl", "-c", f"{self.directory}/admin.conf"
         for node in range(1, size + 1):
@@ -38,8 +38,7 @@ class Cluster:
         self.await_health()
 
     def start_node(self, node):
-        enter = ("nsenter", f"--net={self.networks[node]}") if self.networks else ()
-        self.nodes[node] = start(f"{self.name}-n{node}", *enter, "raftfsd", "-c", f"{self.directory}/n{node}.conf")
+        self.nodes[node] = start(f"{self.name}-n{node}", *self.prefix(node), "raftfsd", "-c", f"{self.directory}/n{node}.conf")
 
     def log_of(self, node):
         with open(f"{HERE}/{self.name}-n{node}.log") as f:

@@ -1,13 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 """The faults of a lane. Each is a method, which returns when the fault is over."""
+import concurrent.futures
 import contextlib
 import os
 import random
 import shutil
 import signal
+import threading
 import time
 
 import service
+import slow_parts
 from cluster import HERE, output_of
 from faults import MIB, resize
 from lane import within
@@ -16,13 +19,16 @@ from report import eventually, require
 # A session takes 30 seconds to time out, so those faults are rare.
 WEIGHTS = {"crash": 14, "restart": 3, "remount": 2, "evict": 8, "evict-rival": 6, "timeout": 2, "timeout-rival": 1,
            "lost-answers": 4, "rival": 1, "node": 3, "all-nodes": 1, "failover": 5, "signals": 6, "shard-move": 4,
-           "full-disk": 2, "quota": 3}
+           "full-disk": 2, "quota": 3, "slow-link": 2, "slow-disk": 2, "flapping-link": 1, "flapping-disk": 1}
 # For these faults raftfs(7) names neither a loss nor an error.
-HARMLESS = {"guest": {"restart", "rival", "node", "signals", "shard-move"}}
+HARMLESS = {"guest": {"restart", "rival", "node", "signals", "shard-move",
+                      "slow-link", "slow-disk", "flapping-link", "flapping-disk"}}
 HARMLESS["writeback"] = HARMLESS["guest"] | {"all-nodes"}
 HARMLESS["ordinary"] = HARMLESS["writeback"] | {"timeout", "lost-answers"}
 RIVALS = "sqlite-delete", "sqlite-truncate", "sqlite-persist"
 GUEST_TIMEOUT_SECONDS = 65  # after which a node has certainly given up a silent guest
+# The seconds for which a part is slow. The first period lets its node notice that and hand over.
+STEADY, FLAPPING = (10,), (6, 1, 3)
 
 
 def applies(fault, mount_kind):
@@ -234,6 +240,51 @@ class Injector:
 
     def failover(self):
         self.kill_nodes([self.mount.node()])
+
+    @contextlib.contextmanager
+    def load(self):
+        """The programs alone may not fill even a slow link."""
+        over = threading.Event()
+
+        def write():
+            while not over.wait(0.3):
+                output_of("dd", "if=/dev/urandom", f"of={self.lane.other.root}/load", "bs=1M", "count=4", "conv=fsync")
+
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            writer = pool.submit(write)
+            try:
+                yield
+            finally:
+                over.set()
+            writer.result()
+
+    def verdicts(self):
+        return sum(self.cluster.log_of(node).count(" slow part=") for node in self.cluster.nodes)
+
+    def slow_down(self, periods, part, *details):
+        """Hits a leader, because the victim of the last such fault may still lead nothing."""
+        leaders = [group["leader"] for group in self.cluster.query("status")["groups"] if group.get("leader")]
+        node, before = self.random.choice(leaders or list(self.cluster.nodes)), self.verdicts()
+        self.aim()
+        self.release()
+        with self.load():
+            for seconds in periods:
+                with part(self.lane, node, *details):
+                    time.sleep(seconds)
+                time.sleep(self.random.uniform(0.3, 2))
+        self.lane.count(self.lane.fault, "verdicts", self.verdicts() - before)
+
+    def slow_link(self, periods=STEADY):
+        self.slow_down(periods, slow_parts.link)
+
+    def slow_disk(self, periods=STEADY):
+        self.slow_down(periods, slow_parts.disk, self.random.choice(list(slow_parts.DISK_SPEEDS)))
+
+    def flapping_link(self):
+        self.slow_link(FLAPPING)
+
+    def flapping_disk(self):
+        self.slow_disk(FLAPPING)
 
     def await_refusals(self, seconds):
         def errors():

@@ -9,8 +9,8 @@ import time
 
 import cluster
 import service
+import slow_parts
 from cluster import HERE, Cluster, output_of, run
-from program import MBIT
 from report import PATIENCE, eventually, require
 
 SELF_HELP_SECONDS = 3  # for which a program must have failed, in two lives at least, before it gets the remedy
@@ -93,9 +93,11 @@ class Lane:
         print(f"-- {self.failures[-1]}", flush=True)
         self.count(self.fault, "failed")
 
+    def on_machine(self, node):
+        return "nsenter", f"--net={self.home}/machine{node}/network"
+
     def start(self, programs):
-        networks = {node: f"{self.home}/machine{node}/network" for node in (1, 2, 3)} if MBIT else None
-        self.cluster = Cluster(f"{self.name}-cluster", 3, networks)
+        self.cluster = Cluster(f"{self.name}-cluster", 3, lambda node: self.on_machine(node) + slow_parts.PRELOAD)
         self.other = Mount(self.cluster, f"{self.name}-other", "ordinary")
         os.mkdir(self.other.top)
         self.cluster.ctl("cert", "add", "guest", "--subtree", "/tree")

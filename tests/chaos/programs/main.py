@@ -115,7 +115,7 @@ def main(seed, faults, names):
         thread.join()
     print_table(lanes, programs, ("commit", "rival commit", "audit", "exposed", "error", "exit",
                                   "remedy", "remedy again", "failed"))
-    print_table(lanes, [kind for kind in WEIGHTS if kind in kinds], ("faults", "seconds", "error", "remedy", "failed"))
+    print_table(lanes, [kind for kind in WEIGHTS if kind in kinds], ("faults", "seconds", "verdicts", "error", "remedy", "failed"))
     for failure in failures():
         print(f"FAILED: {failure}")
     sys.stdout.flush()
