@@ -102,7 +102,8 @@ build_plain() { # SUITE...: the programs, and the tests of these suites
 }
 
 # Before the tests, or one would spend its time limit on a build that gets no processor. The tests report a failure.
-build_releases() { sh "$top/tests/lib/release.sh" "$build/gcc" >"$build/releases.log" 2>&1; }
+# The highest tier decides, for a test of the tier `long` needs its release in the short form, too.
+build_releases() { RAFTFS_TIER=${tiers##* } sh "$top/tests/lib/release.sh" "$build/gcc" >"$build/releases.log" 2>&1; }
 
 # Lowers the priority of the subshell that calls it. $$ is not that subshell.
 yield_cpu() { renice -n "${1:-19}" -p "$(exec sh -c 'echo $PPID')" >/dev/null 2>&1 || :; }

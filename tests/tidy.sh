@@ -255,7 +255,7 @@ for test in tests/sh/[0-9]*.sh; do
 done
 
 # Only raftfs-upgrade(7) speaks of other releases, so that all other pages describe today's product.
-grep -HniE -e '\blevels? [0-9]|(^|[^0-9.])0\.[0-9]+\.[0-9]+([^0-9.]|\.?$)|\b(d97c76f|1709617a|8a6a4542|5368616e|6b41d847)' \
+grep -HniE -e '\blevels? [0-9]|(^|[^0-9.])0\.[0-9]+\.[0-9]+([^0-9.]|\.?$)|\b(d97c76f|1709617a|8a6a4542|5368616e|6b41d847|bffc5595)' \
     -e '\b(older|earlier) (release|level)|\bolder version' README.md man/*.[1-8] |
     grep -v -e '^man/raftfs-upgrade\.7:' -e ' image: docker\.io/' >"$list"
 complain_of "belongs in raftfs-upgrade(7)" <"$list"

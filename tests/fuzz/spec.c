@@ -60,7 +60,7 @@ int snapshots_list(struct client *c UNUSED, unsigned deadline_ms UNUSED,
 
 unsigned client_level(const struct client *c UNUSED)
 {
-    return LEVEL_9;
+    return LEVEL_NEWEST;
 }
 
 /* --- the target ------------------------------------------------------------------------------- */
@@ -122,6 +122,7 @@ void fuzz_seeds(void)
     specs_of_release("1709617a", seed);
     specs_of_release("5368616e", seed);
     specs_of_release("6b41d847", seed);
+    specs_of_release("bffc5595", seed);
     fuzz_seed_text("input: /a\nmap: @grep -i -n '(a|b+)[[:alpha:]]{2,3}$'\n");
     fuzz_seed_text("input: /a\nsort: -t, -k2,2n\nreduce: cat\n");
     fuzz_seed_text("input: /a\nreduce: @sort -u -k1,1g -k2,2h\nout-columns: a,'b c'\n");

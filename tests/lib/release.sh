@@ -1,11 +1,18 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # release.sh BUILD [COMMIT] - builds the programs of a release out of git in BUILD/released/COMMIT, unless they are there.
-# That takes a minute. Without COMMIT it builds all of data/releases, the newest first.
+# That takes a minute. Without COMMIT it builds those of --list, the newest first.
+# release.sh --list [LEVEL] - prints the releases that the tier tests, from LEVEL on: all of data/releases with
+# RAFTFS_TIER=long, else the first and the last two.
 set -u
 top=$(cd "$(dirname "$0")/../.." && pwd)
-if [ $# = 1 ]; then
-    awk '!/^#/ { print $1 }' "$top/tests/data/releases" | tac | xargs -n 1 sh "$0" "$1"
+if [ "$1" = --list ]; then
+    exec awk -v tier="${RAFTFS_TIER:-}" -v least="${2:-1}" '
+        !/^#/ { commit[++n] = $1; level[n] = $2 }
+        END { for (i = 1; i <= n; i++) if (level[i] >= least && (tier == "long" || i == 1 || i >= n - 1)) print commit[i] }
+    ' "$top/tests/data/releases"
+elif [ $# = 1 ]; then
+    sh "$0" --list | tac | xargs -n 1 sh "$0" "$1"
     exit
 fi
 release=$2 dir=$1/released/$2

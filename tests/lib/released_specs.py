@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""released_specs.py SEED COUNT THIRD FOURTH FIFTH PRESENT - runs the same jobs on mounts of these releases and of this tree.
+"""released_specs.py SEED COUNT COMMIT... PRESENT - runs the same jobs on mounts of releases, named by commit, and of this tree.
 
 It runs all written cases, and COUNT generated ones. The present program must give what a case expects. A release may
 give something else only for a reason of this file, which the case names. Prints each such difference.
@@ -219,14 +219,15 @@ def run(mount, name, case):
     return b''.join(part.read_bytes() for part in parts).decode() + extra, '\n'.join(warnings)
 
 
-def compare(case, outcomes, allowed):
+def compare(case, commits, outcomes, allowed):
     """Yields what is wrong."""
     *releases, (got, said) = outcomes
     if got == FAILS if case.want == ANY else got != case.want:
         yield f'expected {case.want[:200]!r}, got {got[:200]!r} {said}'
     if case.says not in said if case.says else said and got != FAILS:
         yield f'expected the message {case.says!r}, got {said!r}'
-    for release, reason, (theirs, why) in zip(['8a6a4542', '0.4.0', '0.5.0'], [case.third, case.fourth, case.fifth], releases):
+    for release, (theirs, why) in zip(commits, releases):
+        reason = {'8a6a4542': case.third, '5368616e': case.fourth, '6b41d847': case.fifth}.get(release)
         only_refusal = reason in (GUESSED, SUSPECTED, NEW_KEY, WARNS)
         if theirs != got and reason and (theirs == FAILS or not only_refusal):
             allowed[f'{release} {reason}'].append(case.spec)
@@ -244,7 +245,8 @@ def main():
     with concurrent.futures.ThreadPoolExecutor() as pool:
         outcomes = pool.map(lambda m: [run(pathlib.Path(m), f'j{i}', case) for i, case in enumerate(cases)], mounts)
     allowed = collections.defaultdict(list)
-    faults = [f'{case.spec}\n    {fault}' for case, *all in zip(cases, *outcomes) for fault in compare(case, all, allowed)]
+    faults = [f'{case.spec}\n    {fault}' for case, *all in zip(cases, *outcomes)
+              for fault in compare(case, mounts[:-1], all, allowed)]
     for reason, specs in sorted(allowed.items()):
         print(f'{reason}:', *specs, sep='\n    ')
     print(f'{len(cases)} specs, {len(faults)} faults', *faults, sep='\n')

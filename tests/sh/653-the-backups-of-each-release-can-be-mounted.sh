@@ -5,7 +5,7 @@
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/backup_mount.sh"
 
-for release in 1709617a 8a6a4542 5368616e 6b41d847; do
+for release in $(releases_from 5); do
     say "$release"
     need_release $release
     PATH=$released

@@ -1,13 +1,12 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: cluster/node cluster/kv cluster/backup
-# The only node has damaged blocks that the second release stored inline. It can still go back to that release. After
+# The only node has damaged blocks that an early release stored inline. It can still go back to that release. After
 # the upgrade they can be written to, backed up and removed in spite of a snapshot, and the node never ends.
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/flip_page.sh"
 need_fuse
-release=1709617a
-need_release $release
+need_release "$(by_tier d97c76f 1709617a)"
 restart_with() { node_end 1 && PATH=$1 && nodes_start 1; }
 page() { dd if="$1" bs=4096 skip="$2" count=1 iflag=direct status=none; }
 flushes() { find cluster/n1/groups -name '*.blob' | wc -l; }

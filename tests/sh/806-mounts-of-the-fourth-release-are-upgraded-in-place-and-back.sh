@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: fs/fuse fs/saved
+# Tier: long. Folders: fs/fuse fs/saved
 # Mounts of 0.4.0, or of $RELEASE, restart into the present program, and back while the cluster is at their level. Their
 # open files, buffered writes and locks stay.
 . "$(dirname "$0")/lib.sh"

@@ -29,15 +29,20 @@ begin_items() {
     set -- 'input: /items' 'each: line' 'skip-bad: 1' "map: if [ -e $T/$release.go ]; then echo new-\$1; else [ \$1 = a ] && echo a; fi"
     submit ended "$@" && gives ended 'a '
     submit items "$@" 'mode: keep' && gives items 'a '
-    wait_for 120 test ! -e mnt/jobs/ended/.work-1 || fail "the job is not cleaned up"
+    [ "$its_level" -ge 9 ] || wait_for 120 test ! -e mnt/jobs/ended/.work-1 || fail "the job is not cleaned up"
 }
 resume_items() {
     wait_for 120 sh -c 'echo resume >mnt/jobs/items/ctl' || fail "$(cat mnt/jobs/last-error)"
     gives items 'a new-b '
-    ! echo resume 2>/dev/null >mnt/jobs/ended/ctl && grep -q 'earlier release' mnt/jobs/last-error || fail "a job without saved work"
+    if [ "$its_level" -ge 9 ]; then
+        wait_for 120 sh -c 'echo resume >mnt/jobs/ended/ctl' || fail "$(cat mnt/jobs/last-error)"
+        gives ended 'a new-b '
+    else
+        ! echo resume 2>/dev/null >mnt/jobs/ended/ctl && grep -q 'earlier release' mnt/jobs/last-error || fail "a job without saved work"
+    fi
 }
 
-for release in 8a6a4542 5368616e 6b41d847; do
+for release in $(releases_from 6); do
     say "from $release"
     need_release $release
     PATH=$released
@@ -51,18 +56,18 @@ for release in 8a6a4542 5368616e 6b41d847; do
     gives kept '1 '
     held="map: until [ -e $T/$release.go ]; do sleep 0.2; done;"
     submit header 'input: /in/b' "$csv" "$held echo \$MR_HEADER; cat" then: "$csv" 'map: cut -d, -f2'
-    [ $release != 8a6a4542 ] ||
+    [ "$its_level" = 7 ] || # 0.4.0 refused it
         submit lines 'input: /lines' "$held cat" then: 'sep: ;' 'where: 2=>5' 'map: @select 1 2' then: 'reduce: @top 1'
-    [ $release != 6b41d847 ] || begin_items
+    [ "$its_level" -lt 8 ] || begin_items
     wait_for 120 grep -q '^state *running' mnt/jobs/header/status || fail "the job does not start"
     stop
 
     touch $release.go
     mount_with "$T/mnt" -o data="$T/$release" || fail "mount after the upgrade"
     gives header '10 '
-    [ $release != 8a6a4542 ] || gives lines 'Rome;>5=2 '
+    [ "$its_level" = 7 ] || gives lines 'Rome;>5=2 '
     printf 'price,id\n20,2\n' >mnt/new && mv mnt/new mnt/in/a || fail "a new file"
     gives kept '1 2 '
-    [ $release != 6b41d847 ] || resume_items
+    [ "$its_level" -lt 8 ] || resume_items
     stop
 done

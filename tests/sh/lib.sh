@@ -43,6 +43,7 @@
 #   programs_for_all DIR            copies raftfs there for every user: the build may be in the home of root
 #   need_own_network                for a test that would use more than loopback
 #   need_release COMMIT             builds it in $release_bin; sets $its_level, and $released and $present, two values for PATH
+#   releases_from LEVEL             prints those of that level or above; the short form has only the first and the last two
 #   health                          raftfsctl health, but a slow disk does not count: a busy machine has one
 #   says_well FILE                  the same for a report in a file: it has no other finding
 #   leader                          prints the leading node's number (waits for one)
@@ -122,6 +123,7 @@ need_release() {
     release_bin=$bin/released/$1 its_level=$(sed -n "s/^$1 //p" "$top/tests/data/releases")
     present=$PATH released=$release_bin/fs/fuse:$release_bin:$release_bin/cluster/ctl:$PATH
 }
+releases_from() { sh "$top/tests/lib/release.sh" --list "$1" | grep . || fail "no release has level $1" >&2; }
 
 is_mounted() { grep -q " $1 fuse.raftfs " /proc/self/mounts; }
 # Looks, and asks whether the kernel answers that by itself now, for a while.
