@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # The node: what runs in raftfsd and in the simulator.
 node_lib = static_library('node',
-  'invalidate.c', 'check.c', 'command.c', 'fence.c', 'impl.c', 'leased_read.c', 'level_raise.c', 'listen.c', 'lost_values.c', 'moment.c', 'node.c', 'recall.c', 'serve.c', 'serve_session.c', 'serve_txn.c', 'session.c', 'read_only_mounts.c', 'status.c', 'turn.c', 'wait.c',
+  'invalidate.c', 'check.c', 'command.c', 'fence.c', 'impl.c', 'leased_read.c', 'level_raise.c', 'listen.c', 'lost_values.c', 'moment.c', 'node.c', 'recall.c', 'serve.c', 'serve_session.c', 'serve_txn.c', 'session.c', 'read_only_mounts.c', 'status.c', 'turn.c', 'turn_pace.c', 'wait.c',
   'link/ask.c', 'link/conn.c', 'link/inbox.c', 'link/incarnations.c', 'link/outbox.c', 'link/peer.c', 'link/request.c',
   'link/detour_list.c', 'link/forward.c', 'link/reroute.c', 'link/route.c', 'link/wire.c',
   'replica/checkpoint.c', 'replica/compact.c', 'replica/damage.c', 'replica/group.c', 'replica/thrift_trial.c', 'replica/pinned_view.c', 'replica/loan.c', 'replica/promise.c',

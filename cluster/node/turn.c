@@ -10,14 +10,12 @@
 #include "cluster/node/serve.h"
 #include "cluster/node/session.h"
 
-#define ROWS_MAX 256 /* in one group; each round looks at all of them */
 /* If a change takes longer, it waits for a mount or a group that has failed. Then all go on. */
 #define SETTLE_MS 500
 /* A read is answered before its client would send it again. */
-#define QUEUE_MS    2000
-#define REST_FACTOR 3
-#define PACE_MS     1000 /* how long a paced turn is remembered */
-#define NS_PER_MS   UINT64_C(1000000)
+#define QUEUE_MS 2000
+
+_Static_assert(TURN_REST_MAX_MS < QUEUE_MS, "a read outlasts its client's rest");
 
 enum row_state {
     ROW_FREE,     /* writes pass; the clients of any queued reads are resting */
@@ -29,15 +27,8 @@ enum row_state {
 struct turn {
     struct request *read; /* a TXN; NULL once it is served */
     uint64_t client, number;
-    bool paced;
+    bool withholds_promises;
     uint64_t until; /* tick: the end of its time in the queue */
-};
-
-/* A client's latest paced turn. */
-struct pace {
-    uint64_t client;
-    uint64_t took_ns; /* from the answer until its write or TURN_END came */
-    uint64_t came_ns, rest_ns;
 };
 
 struct row {
@@ -50,7 +41,7 @@ struct row {
     raft_index last;    /* the end of the log then */
     GArray *queue;      /* struct turn, the oldest first */
     GQueue writes;      /* struct request: they wait for the end of this turn */
-    GArray *paces;      /* struct pace */
+    struct turn_paces paces;
 };
 
 struct ban {
@@ -79,18 +70,44 @@ static struct row *row_find(const struct group *g, struct bytes key)
     return NULL;
 }
 
-/* NULL: there are too many, or the key is not a unit, so its changes are not tracked. */
+static bool is_idle(const struct row *w)
+{
+    return w->state == ROW_FREE && w->queue->len == 0;
+}
+
+static struct row *row_add(struct group *g)
+{
+    struct row *w = g_new0(struct row, 1);
+    w->group = g;
+    w->queue = g_array_new(FALSE, FALSE, sizeof(struct turn));
+    turn_paces_init(&w->paces);
+    g_ptr_array_add(g->turns->rows, w);
+    return w;
+}
+
+/* Clears the idle row that was used least recently. NULL: none is idle. */
+static struct row *row_recycle(struct group *g)
+{
+    struct row *oldest = NULL;
+    for (guint i = 0; i < g->turns->rows->len; i++) {
+        struct row *w = g->turns->rows->pdata[i];
+        if (is_idle(w) && (!oldest || w->paces.used_ns < oldest->paces.used_ns))
+            oldest = w;
+    }
+    if (oldest)
+        (void)turn_paces_expire(&oldest->paces, UINT64_MAX);
+    return oldest;
+}
+
+/* NULL: too many are in use, or the key is not a unit, so its changes are not tracked. */
 static struct row *row_need(struct group *g, struct bytes key)
 {
     struct row *w = row_find(g, key);
-    if (w || key.n != CALLBACK_UNIT || g->turns->rows->len >= ROWS_MAX)
+    if (w || key.n != CALLBACK_UNIT)
         return w;
-    w = g_new0(struct row, 1);
-    w->group = g;
-    memcpy(w->key, key.p, key.n);
-    w->queue = g_array_new(FALSE, FALSE, sizeof(struct turn));
-    w->paces = g_array_new(FALSE, FALSE, sizeof(struct pace));
-    g_ptr_array_add(g->turns->rows, w);
+    w = g->turns->rows->len < TURN_ROWS_MAX ? row_add(g) : row_recycle(g);
+    if (w)
+        memcpy(w->key, key.p, key.n);
     return w;
 }
 
@@ -98,7 +115,7 @@ static void row_destroy(void *row)
 {
     struct row *w = row;
     g_array_free(w->queue, TRUE);
-    g_array_free(w->paces, TRUE);
+    turn_paces_finish(&w->paces);
     g_free(w);
 }
 
@@ -121,8 +138,10 @@ static bool is_full(const struct row *w)
 
 static void enter(struct row *w, enum row_state state)
 {
+    const uint64_t ms =
+        state == ROW_GRANTED ? turn_pace_limit_ms(&w->paces, w->holder.client) : SETTLE_MS;
     w->state = state;
-    w->until = w->group->node->now + TICKS(state == ROW_GRANTED ? TURN_MS : SETTLE_MS);
+    w->until = w->group->node->now + TICKS(ms);
     w->since_ns = now_ns(w->group);
     w->last = group_last_index(w->group);
 }
@@ -163,47 +182,55 @@ static bool is_banned(const struct group *g, uint64_t client)
 static void ban(struct group *g, uint64_t client)
 {
     const struct ban b = {client, g->node->now + TICKS(TURN_BAN_MS)};
-    g->node->counters.turns_expired++;
     if (!is_banned(g, client))
         g_array_append_val(g->turns->bans, b);
 }
 
-/* The holder has written or given up. Only the time beyond that of the fastest other client counts, or clients
- * that are equally distant would leave the row idle. No timer could end a rest of less than a tick. */
-static void note_pace(struct row *w)
+static bool others_wait(const struct row *w)
 {
-    struct pace own = {.client = w->holder.client, .came_ns = now_ns(w->group)};
-    uint64_t fastest_ns = own.took_ns = own.came_ns - w->since_ns;
-    for (guint i = w->paces->len; i-- > 0;) {
-        const struct pace *p = &g_array_index(w->paces, struct pace, i);
-        if (p->client == own.client)
-            g_array_remove_index(w->paces, i);
-        else
-            fastest_ns = MIN(fastest_ns, p->took_ns);
-    }
-    own.rest_ns = REST_FACTOR * (own.took_ns - (w->paces->len ? fastest_ns : 0));
-    if (own.rest_ns < TICK_MS * NS_PER_MS)
-        own.rest_ns = 0;
-    g_array_append_val(w->paces, own);
+    for (guint i = 0; i < w->queue->len; i++)
+        if (queued(w, i)->client != w->holder.client)
+            return true;
+    return w->writes.length > 0;
 }
 
-static bool rests(const struct row *w, uint64_t client)
+/* The holder has written, given up or run out of time. */
+static void note_pace(struct row *w, bool expired)
 {
-    for (guint i = 0; i < w->paces->len; i++) {
-        const struct pace *p = &g_array_index(w->paces, struct pace, i);
-        if (p->client == client)
-            return now_ns(w->group) < p->came_ns + p->rest_ns;
-    }
-    return false;
+    const uint64_t ended_ns = now_ns(w->group);
+    const struct turn_outcome outcome = {.client = w->holder.client,
+                                         .took_ns = ended_ns - w->since_ns,
+                                         .expired = expired,
+                                         .delayed_others = others_wait(w)};
+    turn_pace_note(&w->paces, outcome, ended_ns);
 }
 
-/* The place of the next turn in the queue; its length if there is none. */
+/* The holder may be dead, so the reads that it has queued get no turns. */
+static void note_expiry(struct row *w)
+{
+    w->group->node->counters.turns_expired++;
+    note_pace(w, true);
+    if (turn_pace_is_hopeless(&w->paces, w->holder.client))
+        ban(w->group, w->holder.client);
+    for (guint i = 0; i < w->queue->len; i++)
+        if (queued(w, i)->client == w->holder.client)
+            queued(w, i)->until = 0;
+}
+
+/* The place in the queue of the next read to answer; its length if there is none. */
 static guint next_turn(const struct row *w)
 {
-    guint i = 0;
-    while (i < w->queue->len && rests(w, queued(w, i)->client))
-        i++;
-    return i;
+    guint yielding = w->queue->len;
+    for (guint i = 0; i < w->queue->len; i++) {
+        const struct turn *turn = queued(w, i);
+        const enum turn_readiness is =
+            turn_pace_readiness(&w->paces, turn->client, now_ns(w->group));
+        if (is == TURN_READY || w->group->node->now >= turn->until)
+            return i;
+        if (is == TURN_YIELDS)
+            yielding = MIN(yielding, i);
+    }
+    return yielding;
 }
 
 /* --- from turn to turn ------------------------------------------------------------------------ */
@@ -233,6 +260,7 @@ static void resume_write(struct group *g, struct request *r)
 static void end_turn(struct row *w)
 {
     w->state = ROW_FREE;
+    w->paces.used_ns = now_ns(w->group);
     if (w->holder.read)
         answer(w->group, TAKE(w->holder.read));
     while (w->writes.length > 0)
@@ -279,7 +307,7 @@ static void step(struct row *w)
         grant(w);
     } else {
         if (w->state == ROW_GRANTED)
-            ban(w->group, w->holder.client);
+            note_expiry(w);
         end_turn(w);
     }
 }
@@ -309,10 +337,11 @@ static void note_write(struct group *g, const struct msg_txn *t)
 {
     for (uint32_t i = 0; i < t->n_writes; i++) {
         struct row *w = row_find(g, t->writes[i].key);
+        if (w)
+            w->paces.used_ns = now_ns(g);
         if (!w || w->state != ROW_GRANTED || w->holder.client != t->client)
             continue;
-        if (w->holder.paced)
-            note_pace(w);
+        note_pace(w, false);
         enter(w, ROW_WRITING);
         group_touch(g);
     }
@@ -337,7 +366,9 @@ void turn_prepare(struct group *g, struct request *r, const struct msg_txn *part
 bool turn_is_awaited(const struct group *g, struct bytes key, uint64_t client)
 {
     const struct row *w = row_find(g, key);
-    if (!w || w->state == ROW_FREE || !w->holder.paced)
+    if (w && turn_pace_is_slow(&w->paces, client, now_ns(g)))
+        return true;
+    if (!w || w->state == ROW_FREE || !w->holder.withholds_promises)
         return false;
     return w->holder.client != client || w->writes.length > 0 || next_turn(w) < w->queue->len;
 }
@@ -367,8 +398,8 @@ static bool withdraw(struct row *w, uint64_t client, uint64_t number)
 /* For TURN_END. The others have waited as long as for a write. */
 static bool give_up(struct row *w, uint64_t client, uint64_t number)
 {
-    if (w && w->state == ROW_GRANTED && is_holder(w, client, number) && w->holder.paced)
-        note_pace(w);
+    if (w && w->state == ROW_GRANTED && is_holder(w, client, number))
+        note_pace(w, false);
     return withdraw(w, client, number);
 }
 
@@ -483,18 +514,15 @@ static void turn_destroy(struct group *g)
     g_free(TAKE(g->turns));
 }
 
-/* Forgets what is old. Bans and paces are in the order of their times. */
+/* Forgets what is old. Bans are in the order of their times. */
 static void turn_tick(struct group *g)
 {
     GArray *bans = g->turns->bans;
     while (bans->len > 0 && g_array_index(bans, struct ban, 0).until <= g->node->now)
         g_array_remove_index(bans, 0);
     for (guint i = g->turns->rows->len; i-- > 0;) {
-        const struct row *w = g->turns->rows->pdata[i];
-        while (w->paces->len > 0 &&
-               g_array_index(w->paces, struct pace, 0).came_ns + PACE_MS * NS_PER_MS <= now_ns(g))
-            g_array_remove_index(w->paces, 0);
-        if (w->state == ROW_FREE && w->queue->len == 0 && w->paces->len == 0)
+        struct row *w = g->turns->rows->pdata[i];
+        if (turn_paces_expire(&w->paces, now_ns(g)) && is_idle(w))
             g_ptr_array_remove_index_fast(g->turns->rows, i);
     }
 }

@@ -5,7 +5,7 @@
  * Otherwise the nearest client wins every race. A read (TURN_READ) may ask for the *turn* of its first
  * key. The leader answers such reads in order, each after the changes of the row that are under way.
  * From the answer until that client's write is applied or has failed, other clients' writes of the row
- * wait. They go before the next turn. A turn also ends by TURN_END, or after TURN_MS.
+ * wait. They go before the next turn. A turn also ends by TURN_END, or when it expires.
  *
  * Turns only delay requests, so no guarantee depends on them, and a client is not told whether it has
  * one. A read has its read point before it queues, and any later state is as linearizable.
@@ -13,9 +13,9 @@
  * - A write that others may be waiting for passes at once: a PREPARE that holds locks elsewhere or may
  *   not wait, an outcome, and whatever uses a delegation. So does one that finds the queue full.
  * - A read is answered at once, without a turn, if the queue is full, the row is delegated, or the
- *   client is read-only, has no session, or has let a turn expire in this group within TURN_BAN_MS.
- * - After a *paced* turn, used or given up, a client that was slower than the others rests, while they go
- *   on. So a distant client occupies the row for about a quarter of the time.
+ *   client is read-only, has no session, or is banned. A client for which even the longest turns are too
+ *   short is banned in this group for TURN_BAN_MS.
+ * - A slow client gets longer turns, but fewer (turn_pace.h).
  *
  * All this is in the leader's memory. It ends with the leadership, or when the shard leaves.
  */
@@ -23,10 +23,11 @@
 
 #include "cluster/node/link/conn.h"
 #include "cluster/node/replica/group.h"
+#include "cluster/node/turn_pace.h"
 
-#define TURN_MS        200
 #define TURN_BAN_MS    10000
 #define TURN_QUEUE_MAX 256 /* requests that wait for one row */
+#define TURN_ROWS_MAX  256 /* in one group; each round looks at all of them */
 
 extern const struct replica_part turn_part;
 
@@ -35,7 +36,8 @@ extern const struct replica_part turn_part;
 void turn_txn(struct group *g, struct request *r, const struct msg_txn *t, struct bytes body);
 void turn_prepare(struct group *g, struct request *r, const struct msg_txn *part, unsigned wait);
 
-/* Whether another client waits to change this row after a paced turn. A promise would only delay it. */
+/* Whether a promise of this row to the client would only delay others: it is slow, or they wait to change the row after
+ * a turn that was asked for as `paced`. Turns of lock rows are not, because a lock delegation needs its promise. */
 bool turn_is_awaited(const struct group *g, struct bytes key, uint64_t client);
 
 /* For the table of serve.c. */

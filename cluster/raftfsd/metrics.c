@@ -75,7 +75,7 @@ static const struct {
      "Reads answered under the lease of the mount that asked."},
     {"turns", "raftfs_turns_total", COUNTER, "Turns that mounts were given at a lock or file."},
     {"turns_expired", "raftfs_turns_expired_total", COUNTER,
-     "Turns that a mount did not use within 200 ms."},
+     "Turns that a mount did not use in time."},
     {"follower_reads", "raftfs_follower_reads_total", COUNTER, "Reads answered as a follower."},
     {"cold_reads", "raftfs_store_cold_reads_total", COUNTER,
      "Reads of keys and ranges that missed the cache and went to reader threads."},

@@ -10,7 +10,7 @@
  * first waits for the log, and the turn is given up if routing the write takes over 20 ms (route.c).
  *
  * Call turn_give_up before any other wait, and before returning. A turn that is left to expire delays the
- * others by 200 ms, and this mount gets none in that group for 10 s.
+ * others by 200 to 800 ms, and this mount's next turn by three times as much.
  */
 #pragma once
 
@@ -20,7 +20,7 @@ struct volume;
 
 enum turn_kind {
     TURN_OF_LOCK,
-    TURN_OF_INODE, /* a distant mount gets fewer of these */
+    TURN_OF_INODE, /* while mounts queue for it, the row is not promised */
 };
 
 /* t has no writes, and its first read gets a lock row or an inode. Its next volume_run, which must follow

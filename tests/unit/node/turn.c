@@ -202,21 +202,39 @@ TEST(a_read_that_is_sent_again_gets_one_turn)
     cluster_destroy(x.c);
 }
 
-TEST(a_client_that_lets_a_turn_expire_gets_none_for_a_while)
+TEST(a_client_that_dies_with_many_requests_costs_one_turn)
 {
     begin();
     ask(A);
     const uint64_t queued = ask_as(A, 2), b = put(B, "b");
-    cluster_run(x.c, TICKS(TURN_MS) - 1);
+    cluster_run(x.c, TICKS(TURN_MIN_MS) - 1);
     assert_false(is_answered(b));
     cluster_run(x.c, 2);
     assert_true(is_answered(b) && is_answered(queued));
-    ask(A);
-    assert_true(is_answered(put(B, "b")));
+    assert_int_equal(client_counter(x.k, "turns"), 1);
     assert_int_equal(client_counter(x.k, "turns_expired"), 1);
+    cluster_destroy(x.c);
+}
+
+/* A asks for a turn and does not use it. Returns how long that delays B, rounded down to 100 ms. */
+static unsigned unused_turn_ms(void)
+{
+    unsigned ms = 0;
+    assert_int_equal(status(ask(A)), 0);
+    for (const uint64_t b = put(B, "b"); !is_answered(b); ms += TICK_MS)
+        cluster_run(x.c, 1);
+    return ms - ms % 100;
+}
+
+TEST(expired_turns_double_and_two_of_the_longest_bring_a_ban)
+{
+    static const unsigned expected_ms[] = {200, 400, 800, 800, 0};
+    begin();
+    for (unsigned i = 0; i < ARRAY_LEN(expected_ms); i++)
+        assert_int_equal(unused_turn_ms(), expected_ms[i]);
     cluster_run(x.c, TICKS(TURN_BAN_MS) + 1);
-    ask(A);
-    assert_false(is_answered(put(B, "b")));
+    assert_int_equal(unused_turn_ms(), TURN_MAX_MS);
+    assert_int_equal(unused_turn_ms(), 0);
     cluster_destroy(x.c);
 }
 
@@ -259,58 +277,82 @@ TEST(requests_pass_a_full_queue)
     cluster_destroy(x.c);
 }
 
-static void take_slow_turn(unsigned who, unsigned ticks)
+/* C waits for it. */
+static void hold_turn(unsigned who, unsigned ticks)
 {
     assert_true(is_answered(ask(who)));
+    assert_false(is_answered(put(C, "c")));
     cluster_run(x.c, ticks);
+}
+
+static void take_slow_turn(unsigned who, unsigned ticks)
+{
+    hold_turn(who, ticks);
     assert_true(is_answered(put(who, "v")));
+}
+
+/* The ticks until A gets its next turn, while B keeps writing. */
+static unsigned rest_of_a(void)
+{
+    unsigned ticks = 0;
+    for (const uint64_t again = ask(A); !is_answered(again); ticks++) {
+        assert_true(is_answered(put(B, "b")));
+        cluster_run(x.c, 1);
+    }
+    return ticks;
 }
 
 TEST(a_distant_client_rests_three_times_as_long_while_others_go_on)
 {
     begin();
-    x.paced = true;
     take_slow_turn(A, 5);
-    const uint64_t again = ask(A);
-    take_slow_turn(B, 0);
-    cluster_run(x.c, 14);
-    assert_false(is_answered(again));
-    cluster_run(x.c, 2);
-    assert_true(is_answered(again));
+    assert_in_range(rest_of_a(), 15, 16);
     cluster_destroy(x.c);
 }
 
 TEST(so_does_one_that_gives_its_turn_up)
 {
     begin();
-    x.paced = true;
-    assert_true(is_answered(ask(A)));
-    cluster_run(x.c, 5);
+    hold_turn(A, 5);
     assert_true(is_answered(give_up(A)));
-    const uint64_t again = ask(A);
-    take_slow_turn(B, 0);
-    cluster_run(x.c, 14);
-    assert_false(is_answered(again));
-    cluster_run(x.c, 2);
-    assert_true(is_answered(again));
+    assert_in_range(rest_of_a(), 15, 16);
     cluster_destroy(x.c);
 }
 
-TEST(it_does_not_rest_if_the_others_are_as_distant)
+TEST(it_does_not_rest_if_only_its_own_requests_waited)
 {
     begin();
-    x.paced = true;
-    take_slow_turn(A, 5);
-    take_slow_turn(B, 5);
-    assert_true(is_answered(ask(B)));
+    ask(A);
+    const uint64_t next = ask_as(A, 2);
+    cluster_run(x.c, 5);
+    put(A, "a");
+    assert_true(is_answered(next));
     cluster_destroy(x.c);
 }
 
-TEST(nor_after_a_turn_that_is_not_paced)
+TEST(a_resting_client_is_not_promised_the_row)
 {
     begin();
-    take_slow_turn(A, 5);
-    assert_true(is_answered(ask(A)));
+    x.clients[A] = x.listener.client;
+    hold_turn(A, 5);
+    assert_true(is_answered(give_up(A)));
+    assert_false(mount_reads(&x.listener, key(ROW), NULL));
+    assert_true(mount_reads(&x.listener, key(ROW + 1), NULL));
+    cluster_destroy(x.c);
+}
+
+TEST(rows_that_are_only_remembered_make_room)
+{
+    begin();
+    for (unsigned i = 1; i <= TURN_ROWS_MAX; i++) {
+        struct kv_read get = {.op = KV_GET, .key = key(ROW + i)};
+        const struct kv_write w = {.op = KV_PUT, .key = get.key};
+        assert_true(is_answered(ask_with(A, 1, &(struct msg_txn){.n_reads = 1, .reads = &get})));
+        change(B, w);
+        assert_true(is_answered(change(A, w)));
+    }
+    ask(A);
+    assert_false(is_answered(put(B, "b")));
     cluster_destroy(x.c);
 }
 
@@ -421,12 +463,13 @@ T_MAIN(T(reads_are_answered_in_order_each_after_the_write_before),
        T(a_turn_begins_after_a_write_that_waits_for_a_recall),
        T(no_read_waits_for_the_lease_of_a_dead_mount), T(a_failed_write_ends_the_turn),
        T(a_turn_can_be_given_up_at_any_stage), T(a_read_that_is_sent_again_gets_one_turn),
-       T(a_client_that_lets_a_turn_expire_gets_none_for_a_while),
+       T(a_client_that_dies_with_many_requests_costs_one_turn),
+       T(expired_turns_double_and_two_of_the_longest_bring_a_ban),
        T(a_client_that_cannot_write_does_not_queue),
        T(a_request_for_a_turn_reads_a_key_and_writes_none), T(requests_pass_a_full_queue),
        T(a_distant_client_rests_three_times_as_long_while_others_go_on),
-       T(so_does_one_that_gives_its_turn_up), T(it_does_not_rest_if_the_others_are_as_distant),
-       T(nor_after_a_turn_that_is_not_paced),
+       T(so_does_one_that_gives_its_turn_up), T(it_does_not_rest_if_only_its_own_requests_waited),
+       T(a_resting_client_is_not_promised_the_row), T(rows_that_are_only_remembered_make_room),
        T(a_row_that_another_client_is_about_to_write_is_not_promised),
        T(a_delegated_row_has_no_turns), T(the_holder_of_other_rows_gets_its_turn),
        T(those_that_wait_are_sent_to_the_next_leader), T(or_to_the_next_owner_of_the_shard),
