@@ -201,6 +201,8 @@ static void finish_txn(struct sim_client *k, struct client_request *r, struct by
     s->counters.ops++;
     k->results_found += r->asks_outcome;
     release_note(k, r);
+    if (r->turn.number)
+        k->turn = r->turn;
     if (r->seq > 0)
         k->answers[r->number % ANSWERS_KEPT] =
             (struct client_answer){r->number, hash_bytes(0, body)};
@@ -351,7 +353,8 @@ static void on_answer(struct sim_client *k, struct client_request *r, unsigned n
             not_done(k, r, status.status, status.leader);
             return;
         }
-        CHECK(s, r->kind == ASK_KEEPALIVE, "client %u: status 0 for a request", k->id);
+        CHECK(s, r->kind == ASK_KEEPALIVE || r->kind == ASK_TURN_END,
+              "client %u: status 0 for a request", k->id);
         heard(k, r);
         take_out(k, r, NULL);
     } else {
@@ -435,6 +438,9 @@ static void think(struct sim_client *k)
     struct client_request *release = count(k, ASK_RELEASE) == 0 ? release_next(k) : NULL;
     if (release)
         begin(k, release);
+    struct client_request *in_turn = workload_after_turn(k);
+    if (in_turn)
+        begin(k, in_turn);
     while (k->ops_left > 0 && s->now >= k->next_op_at && k->requests->len < s->profile.window) {
         k->ops_left--;
         k->next_op_at = MAX(k->next_op_at, s->now - MIN(s->now, s->profile.think)) +
@@ -476,7 +482,7 @@ static unsigned target_of(struct sim_client *k, struct client_request *r)
 static bool is_kept(struct sim_client *k, struct client_request *r)
 {
     struct model_reply reply;
-    if (!keeper_answers(k->keeper, r, &reply))
+    if (r->turn.number || !keeper_answers(k->keeper, r, &reply))
         return false;
     r->hist->reply = reply;
     history_return(k->sim->history, r->hist, k->sim->now);
@@ -630,7 +636,7 @@ bool clients_idle(struct sim *s)
 {
     for (guint i = 0; i < s->clients->len; i++) {
         const struct sim_client *k = g_ptr_array_index(s->clients, i);
-        if (k->dead || k->ops_left > 0 || k->session == 0 || release_is_due(k) ||
+        if (k->dead || k->ops_left > 0 || k->session == 0 || release_is_due(k) || k->turn.number ||
             k->requests->len > count(k, ASK_KEEPALIVE))
             return false;
     }

@@ -17,7 +17,21 @@
 #define CLIENT_WAIT_MS 2000
 #define BALLAST_SHARD  (SIM_SHARDS - 1)
 
-enum request_kind { ASK_TXN, ASK_WAIT, ASK_OPEN, ASK_CLOSE, ASK_KEEPALIVE, ASK_RELEASE };
+enum request_kind {
+    ASK_TXN,
+    ASK_WAIT,
+    ASK_OPEN,
+    ASK_CLOSE,
+    ASK_KEEPALIVE,
+    ASK_RELEASE,
+    ASK_TURN_END,
+};
+
+/* The turn of an object's first cell (cluster/node/turn.h). */
+struct client_turn {
+    uint64_t number; /* 0: none */
+    unsigned object;
+};
 
 /* What a client may keep of an object: the value of each cell, and a scan that begins there. */
 #define KEEPER_SLOTS (2 * MODEL_CELLS)
@@ -47,6 +61,7 @@ struct client_request {
     void (*heard)(struct sim_client *k, struct client_request *r, const struct msg_txn_reply *m);
     void *user;
     uint64_t wait_version;
+    struct client_turn turn; /* that it asks for, or ends */
     struct msg_session_release release;
     /* keeper.h: as of its first attempt; and which group promised what it read and wrote, 0:
      * none. */
@@ -99,6 +114,7 @@ struct sim_client {
     /* What it read last, for compares. */
     struct model_read known[CLIENT_KNOWN][MODEL_CELLS];
     struct sim_keeper *keeper; /* NULL: it keeps nothing */
+    struct client_turn turn;   /* its read was answered, and nothing has followed yet */
     unsigned looks_left;       /* reads that it does beside its operations */
     /* A script's: a request of client_ask has ended. NULL: nobody knows how. It may ask again. */
     void (*on_done)(struct sim_client *k, struct client_request *r,
@@ -154,5 +170,7 @@ void request_reply(struct sim_client *k, const struct client_request *r,
 /* workload.c */
 unsigned workload_objects(void);
 struct client_request *workload_next(struct sim_client *k);
+/* Uses or ends the client's turn. NULL: it has none, or lets it expire. */
+struct client_request *workload_after_turn(struct sim_client *k);
 struct client_request *workload_read(struct sim_client *k, unsigned object, unsigned shard);
 struct client_request *workload_scan(struct sim_client *k, unsigned object, unsigned shard);

@@ -94,6 +94,9 @@
     X(recalls, "recalls")                                                                          \
     X(kept_reads, "reads-of-what-was-kept")                                                        \
     X(kept_scans, "scans-of-what-was-kept")                                                        \
+    X(turns, "turns")                                                                              \
+    X(turns_expired, "turns-expired")                                                              \
+    X(turns_given_up, "turns-given-up")                                                            \
     X(leased_reads, "reads-that-name-a-lease")                                                     \
     X(kept_writes, "own-writes-kept")                                                              \
     X(ears_woken, "idle-keepers-woken")                                                            \

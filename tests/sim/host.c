@@ -442,6 +442,8 @@ void host_stop(struct sim_node *sn, enum host_end how)
         s->counters.lease_reads += n->counters.lease_reads;
         s->counters.follower_reads += n->counters.follower_reads;
         s->counters.apply_backlogs += n->counters.apply_backlogs;
+        s->counters.turns += n->counters.turns;
+        s->counters.turns_expired += n->counters.turns_expired;
         s->counters.lock_waits += n->counters.lock_waits;
         s->counters.lock_refusals += n->counters.lock_refusals;
         node_destroy(n);

@@ -48,6 +48,8 @@ unsigned request_shard(const struct client_request *r)
     const struct model_txn *m = &r->txn;
     if (r->kind == ASK_RELEASE)
         return r->release.shard;
+    if (r->kind == ASK_TURN_END)
+        return shard_of(r->turn.object, 0);
     if (r->kind != ASK_TXN && r->kind != ASK_WAIT)
         return SIM_SHARDS;
     if (r->command > 0)
@@ -193,12 +195,17 @@ static void put_txn(const struct sim_client *k, struct client_request *r, struct
     } else if (!r->heard) {
         fill_txn(a, r, &t);
     }
-    if (r->lease_term == 0) {
+    if (r->lease_term == 0 && r->turn.number == 0) {
         FRAME(e, txn, id, &t);
         return;
     }
     struct enc txn CLEANUP(enc_finish) = {0};
     enc_txn(&txn, &t);
+    if (r->turn.number) {
+        const struct msg_turn_read m = {r->session, r->turn.number, r->number % 2, enc_view(&txn)};
+        FRAME(e, turn_read, id, &m);
+        return;
+    }
     const struct msg_leased_read m = {r->lease_gid, r->lease_term, enc_view(&txn)};
     FRAME(e, leased_read, id, &m);
 }
@@ -233,6 +240,12 @@ static void put_request(const struct sim_client *k, struct client_request *r, st
     case ASK_KEEPALIVE: {
         struct msg_keepalive m = {r->session};
         FRAME(e, keepalive, id, &m);
+        return;
+    }
+    case ASK_TURN_END: {
+        const struct msg_turn_end m = {r->session, r->turn.number,
+                                       request_cell_key(a, r->units, r->turn.object, 0)};
+        FRAME(e, turn_end, id, &m);
         return;
     }
     case ASK_RELEASE:

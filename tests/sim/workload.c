@@ -266,6 +266,55 @@ static struct client_request *ballast(struct sim_client *k)
     return r;
 }
 
+static bool has_too_many_open(const struct sim *s, unsigned object)
+{
+    return s->history->many && s->history->open[object] >= OPEN_MAX;
+}
+
+static void object_txn(struct sim_client *k, unsigned object, struct model_txn *t)
+{
+    if (object < REGISTERS)
+        register_txn(k, object, t);
+    else if (object == COUNTER)
+        counter_txn(k, t);
+    else if (object == BANK)
+        bank_txn(k, t);
+    else
+        range_txn(k, t);
+}
+
+/* Only keys that are units have turns, and the nodes of an old level know none. */
+static bool asks_for_turn(struct sim *s)
+{
+    return s->profile.units && !s->profile.levels && rng_below(&s->reads_rng, 4) == 0;
+}
+
+static struct client_request *read_in_turn(struct sim_client *k, unsigned object)
+{
+    struct client_request *r = workload_read(k, object, 0);
+    r->turn = (struct client_turn){r->number, object};
+    return r;
+}
+
+struct client_request *workload_after_turn(struct sim_client *k)
+{
+    struct sim *s = k->sim;
+    const struct client_turn turn = k->turn;
+    k->turn.number = 0;
+    if (turn.number == 0 || rng_below(&s->reads_rng, 10) == 0)
+        return NULL;
+    struct client_request *r = request_new(k, ASK_TXN);
+    if (has_too_many_open(s, turn.object) || rng_below(&s->reads_rng, 5) == 0) {
+        r->kind = ASK_TURN_END;
+        r->turn = turn;
+        s->counters.turns_given_up++;
+    } else {
+        r->object = turn.object;
+        object_txn(k, turn.object, &r->txn);
+    }
+    return r;
+}
+
 struct client_request *workload_next(struct sim_client *k)
 {
     struct rng *rng = &k->sim->client_rng;
@@ -277,20 +326,16 @@ struct client_request *workload_next(struct sim_client *k)
         return ballast(k);
     if (rng_below(rng, 20) == 0)
         return wait_for_change(k, object);
-    if (k->sim->history->many && k->sim->history->open[object] >= OPEN_MAX)
+    if (asks_for_turn(k->sim))
+        return read_in_turn(k, object);
+    if (has_too_many_open(k->sim, object))
         return workload_read(k, object, (unsigned)rng_below(rng, MODEL_SHARDS));
     struct client_request *r = request_new(k, ASK_TXN);
     r->object = object;
     if (only && rng_below(rng, 2))
         get(&r->txn, 0);
-    else if (object < REGISTERS)
-        register_txn(k, object, &r->txn);
-    else if (object == COUNTER)
-        counter_txn(k, &r->txn);
-    else if (object == BANK)
-        bank_txn(k, &r->txn);
     else
-        range_txn(k, &r->txn);
+        object_txn(k, object, &r->txn);
     return r;
 }
 
