@@ -84,6 +84,7 @@ struct request {
     uint64_t began_ns;
     uint64_t fired_ns; /* the cancel, by the watch; 0: not yet */
     enum waiting waits;
+    _Atomic bool attempts; /* as in struct caller_wait */
     enum request_kind kind;
     struct {
         struct volume_file *file; /* or NULL */

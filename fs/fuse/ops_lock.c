@@ -75,9 +75,12 @@ static void set_lock(fuse_req_t req, fuse_ino_t ino, const struct fuse_file_info
     lock->pid = channel_lock_pid(); /* libfuse tells no pid for an flock */
     if (!unlock)
         (void)lock_owners_set(r.d->lock_owners, ino, lock, h->record->number);
+    r.attempts = true;
+    locks_thread_report(&r.attempts);
     /* An unlock waits for nobody, so that no signal ends it early. */
     if (!wait || unlock || request_waits(&r, WAITS_FOR_LOCK))
         err = lock_owners_setlk(r.d->lock_owners, ino, lock, wait);
+    locks_thread_report(NULL);
     if (unlock && lock->flock && err == 0)
         (void)lock_owners_set(r.d->lock_owners, ino, lock, 0);
     if (!unlock && err == 0)

@@ -96,6 +96,7 @@ static enum verdict judge(struct request *r, uint64_t now)
                                      .ns = now - r->began_ns,
                                      .stalled_ns = stalled_ns(r, now),
                                      .unbounded = r->waits != WAITS_NOT,
+                                     .attempts = r->attempts,
                                      .interrupted = r->interrupted,
                                      .unread = r->d->watch->running->len >= WORKERS_MAX,
                                      .unmounting = fuse_session_exited(r->d->session)};
@@ -190,6 +191,7 @@ void request_begin(struct request *r, fuse_req_t req)
     __atomic_add_fetch(&r->d->asked, 1, __ATOMIC_RELAXED);
     __atomic_add_fetch(&r->d->running, 1, __ATOMIC_RELAXED);
     r->waits = WAITS_NOT;
+    r->attempts = false;
     r->groups = NULL;
     r->node = channel_nodes().node;
     r->name = NULL;

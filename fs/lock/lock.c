@@ -353,6 +353,7 @@ static int set_once(struct change_request *r)
     struct vnode *vn = r->vn;
     const struct range *want = r->want;
     struct locks *l = &r->row;
+    const bool by_wakeup = r->next == ROW_KNOWN;
     int rc = load_row(r);
     if (rc == 0 && !r->unlock)
         rc = check_free(r);
@@ -367,8 +368,12 @@ static int set_once(struct change_request *r)
     if (lock_delegation_pays(vn, l, want->session) && !r->unlock)
         return lock_delegation_take(vn, l, want->session);
     waiters_remove(&l->waiters, r->ticket);
-    return r->unlock ? locks_write(vn->v, vn->ino, l, want->session, NULL)
-                     : locks_grant(vn->v, vn->ino, l, want->session);
+    if (r->unlock)
+        return locks_write(vn->v, vn->ino, l, want->session, NULL);
+    rc = locks_grant(vn->v, vn->ino, l, want->session);
+    if (rc == 0 && by_wakeup)
+        waiting_wakeup_held(vn->v);
+    return rc;
 }
 
 /* A waiter that was struck takes a new ticket, because other mounts remember the old one as overdue. */
@@ -407,6 +412,19 @@ static int stand_aside(struct change_request *r)
     return 1;
 }
 
+static _Thread_local _Atomic bool *thread_attempts;
+
+void locks_thread_report(_Atomic bool *attempts)
+{
+    thread_attempts = attempts;
+}
+
+static void report_attempt(bool attempts)
+{
+    if (thread_attempts)
+        *thread_attempts = attempts;
+}
+
 /* These two return 1 when it is time to look again. */
 static int wait_listed(struct change_request *r)
 {
@@ -418,7 +436,10 @@ static int wait_listed(struct change_request *r)
     int rc = waiting_find_ended(v, &r->row, r->want->session, max_age_ms, r->ended);
     if (rc || r->ended->len > known)
         return rc ? rc : 1;
+    report_attempt(false);
     rc = locks_await_due(v, r->vn->ino, r->ticket, WAITER_POLL_MS, &r->row);
+    if (rc == WAKEUP_WITH_ROW && !waiting_trusts_wakeup(v))
+        rc = WAKEUP_DUE;
     r->next = rc == WAKEUP_WITH_ROW ? ROW_KNOWN : rc == WAKEUP_DUE ? ROW_IN_TURN : ROW_READ;
     return rc < 0 ? rc : 1;
 }
@@ -426,6 +447,7 @@ static int wait_listed(struct change_request *r)
 static int wait_unlisted(struct change_request *r)
 {
     const unsigned ms = r->row.n_woken ? WAITER_POLL_MS : WAIT_MS; /* they may have to be struck */
+    report_attempt(false);
     int rc = r->row.waiters.n == WAITERS_MAX ? waiting_pause(r->vn->v) : 0;
     if (rc == 0)
         rc = locks_await_change(r->vn->v, r->vn->ino, r->row.version, ms);
@@ -433,17 +455,29 @@ static int wait_unlisted(struct change_request *r)
     return rc < 0 ? rc : 1;
 }
 
-/* *ret_holds: the owner has some lock on the file afterwards. */
-static int set_lock(struct vnode *vn, const struct range *want, bool unlock, bool wait,
-                    bool *ret_holds)
+/* After a signal, the kernel or the program usually repeats the request. */
+static void leave_queue(struct vnode *vn, const struct range *want, uint32_t ticket, int rc)
 {
+    if (rc)
+        waiting_withdraw(vn->v, vn->ino, want, ticket, rc == -EINTR ? WAITER_REPEAT_MS : 0);
+    else
+        waiting_return_ticket(vn->v, ticket);
+}
+
+/* ticket: that of the request which this one repeats, and which is probably still blocked; or 0. *ret_holds: the owner
+ * has some lock on the file afterwards. */
+static int set_lock(struct vnode *vn, const struct range *want, bool unlock, bool wait,
+                    uint32_t ticket, bool *ret_holds)
+{
+    const bool in_turn = unlock || (wait ? !ticket : waiting_is_contended(vn->v, vn->ino));
     struct volume *v = vn->v;
     struct change_request r = {.vn = vn,
                                .want = want,
                                .unlock = unlock,
                                .wait = wait,
                                .may_list = wait && client_level(v->client) >= LEVEL_9,
-                               .next = unlock || wait ? ROW_IN_TURN : ROW_READ,
+                               .ticket = ticket,
+                               .next = in_turn ? ROW_IN_TURN : ROW_READ,
                                .row.list = g_array_new(FALSE, FALSE, sizeof(struct range))};
     struct waiter me = {.v = v, .ino = vn->ino, .want = want};
     unsigned tries = 0;
@@ -462,14 +496,15 @@ static int set_lock(struct vnode *vn, const struct range *want, bool unlock, boo
             rc = -EDEADLK;
         else
             rc = is_listed(&r) ? wait_listed(&r) : wait_unlisted(&r);
+        report_attempt(true);
         tries = 0;
     } while (rc > 0 && (rc = volume_backoff(tries++)) == 0);
     turn_give_up();
     if (waits)
         waiter_remove(&me);
-    waiting_return_ticket(v, r.ticket);
-    if (rc && r.ticket)
-        waiting_withdraw(v, vn->ino);
+    if (!wait && !unlock && (tries > 0 || rc == -EAGAIN))
+        waiting_note_contention(v, vn->ino, rc == 0);
+    leave_queue(vn, want, r.ticket, rc);
     if (r.ended)
         g_array_unref(r.ended);
     g_array_unref(r.row.list);
@@ -507,12 +542,15 @@ static int take(struct vnode *vn, const struct range *want, bool wait)
         rc = lock_begins(vn, want, &held, &mark);
     if (rc)
         return rc;
+    const uint32_t ticket = wait ? waiting_resume(vn->v, vn->ino, want) : 0;
     /* A write lock that becomes a read lock lets others in, as an unlock does. */
     if (held && !want->write)
         rc = flush_for_unlock(vn);
-    if (rc)
+    if (rc) {
+        leave_queue(vn, want, ticket, rc);
         return rc;
-    rc = set_lock(vn, want, false, wait, &holds);
+    }
+    rc = set_lock(vn, want, false, wait, ticket, &holds);
     if (!took_nothing(rc))
         rc = lock_ended(vn, want, rc);
     else if (!held)
@@ -531,10 +569,11 @@ static int let_go(struct vnode *vn, const struct range *want)
     bool holds = true;
     if (!unlock_begins(vn, want, &mark))
         return vn->lock_lost ? -EIO : 0;
+    waiting_abandon(vn->v, vn->ino, want);
     /* What was written under the lock is there before the next holder reads. If that fails for
      * good, holding the lock mends nothing. */
     int flushed = flush_for_unlock(vn);
-    int rc = flushed == -EINTR ? -EINTR : set_lock(vn, want, true, false, &holds);
+    int rc = flushed == -EINTR ? -EINTR : set_lock(vn, want, true, false, 0, &holds);
     unlock_ended(vn, want);
     if (rc == 0 && !holds)
         forget_locker(vn, want, mark);

@@ -10,6 +10,10 @@
 
 struct vnode;
 
+/* --- lock.c --- */
+/* From now on, the thread clears *attempts while it waits for another owner, and sets it afterwards. NULL ends that. */
+void locks_thread_report(_Atomic bool *attempts);
+
 /* --- lockers.c --- */
 /* With vnode.lock held: whether an owner holds or requests a lock; whether one was told that it holds one. */
 bool vnode_has_lockers(const struct vnode *vn);

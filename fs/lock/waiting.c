@@ -4,6 +4,7 @@
 #include <poll.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/rng.h"
+#include "cluster/base/thread.h"
 #include "fs/lock/lock.h"
 
 /* A little less than a poll, which a node times in ticks. */
@@ -11,6 +12,25 @@
 #define SEEN_DUE_MAX    4096
 #define WITHDRAWALS_MAX 1024
 #define WITHDRAW_MS     3000 /* for each request, since other files may be waiting */
+
+#define CONTENDED_FILES 61 /* slots by inode number; the latest file wins */
+#define CONTENDED_MS    10000
+/* After so many outdated wake-ups in a row, only one in WAKEUP_PROBE is tried. */
+#define WAKEUP_MISSES 4
+#define WAKEUP_PROBE  16
+
+struct contended_file {
+    fs_ino ino;
+    uint64_t until_ns;
+};
+
+/* A request that has ended without its lock, and may still be listed. */
+struct leaver {
+    fs_ino ino;
+    struct range want;
+    uint32_t ticket; /* 0: it was returned */
+    uint64_t due_ns;
+};
 
 struct lock_waits {
     pthread_mutex_t lock;
@@ -21,7 +41,10 @@ struct lock_waits {
     GHashTable *live; /* live_sessions; or NULL */
     uint64_t live_ns; /* when that came */
 
-    GArray *withdrawals; /* fs_ino, oldest first */
+    struct contended_file contended[CONTENDED_FILES];
+    _Atomic unsigned wakeups; /* since the last whose row was current */
+
+    GArray *withdrawals; /* struct leaver, oldest first */
     pthread_cond_t wake;
     struct core_thread withdrawer; /* started on first use */
     bool stopping;
@@ -35,7 +58,7 @@ struct lock_waits *waiting_create(void)
     rng_seed_os(&w->rng);
     w->tickets = g_hash_table_new(NULL, NULL);
     w->seen_due = g_hash_table_new_full(NULL, NULL, NULL, g_free);
-    w->withdrawals = g_array_new(FALSE, FALSE, sizeof(fs_ino));
+    w->withdrawals = g_array_new(FALSE, FALSE, sizeof(struct leaver));
     return w;
 }
 
@@ -91,6 +114,19 @@ void waiting_return_ticket(struct volume *v, uint32_t ticket)
     pthread_mutex_unlock(&v->waiting->lock);
 }
 
+/* With the lock held, as the next. */
+static struct leaver *leaver_at(const struct lock_waits *w, guint i)
+{
+    return &g_array_index(w->withdrawals, struct leaver, i);
+}
+
+static void give_up_place(struct lock_waits *w, struct leaver *l)
+{
+    g_hash_table_remove(w->tickets, GUINT_TO_POINTER(l->ticket));
+    l->ticket = 0;
+    l->due_ns = MIN(l->due_ns, clock_mono_ns());
+}
+
 int waiting_pause(struct volume *v)
 {
     struct pollfd cancel = {.fd = volume_cancel() ? volume_cancel()->fd : -1, .events = POLLIN};
@@ -99,6 +135,36 @@ int waiting_pause(struct volume *v)
     const int ms = (int)rng_below(&v->waiting->rng, WAITER_POLL_MS);
     pthread_mutex_unlock(&v->waiting->lock);
     return poll(&cancel, 1, ms) > 0 ? -EINTR : 0;
+}
+
+/* --- avoiding lost compares --- */
+
+void waiting_note_contention(struct volume *v, fs_ino ino, bool contended)
+{
+    struct contended_file *slot = &v->waiting->contended[ino % CONTENDED_FILES];
+    pthread_mutex_lock(&v->waiting->lock);
+    if (contended || slot->ino == ino)
+        *slot = (struct contended_file){ino, contended ? clock_deadline(CONTENDED_MS) : 0};
+    pthread_mutex_unlock(&v->waiting->lock);
+}
+
+bool waiting_is_contended(struct volume *v, fs_ino ino)
+{
+    pthread_mutex_lock(&v->waiting->lock);
+    const struct contended_file slot = v->waiting->contended[ino % CONTENDED_FILES];
+    pthread_mutex_unlock(&v->waiting->lock);
+    return slot.ino == ino && clock_mono_ns() < slot.until_ns;
+}
+
+bool waiting_trusts_wakeup(struct volume *v)
+{
+    const unsigned misses = v->waiting->wakeups++;
+    return misses < WAKEUP_MISSES || misses % WAKEUP_PROBE == 0;
+}
+
+void waiting_wakeup_held(struct volume *v)
+{
+    v->waiting->wakeups = 0;
 }
 
 /* --- striking --- */
@@ -123,6 +189,10 @@ void waiting_strike(struct volume *v, struct waiters *all, uint64_t session)
         return;
     const struct waiters before = *all;
     pthread_mutex_lock(&w->lock);
+    /* The withdrawer may be held up by another file. */
+    for (guint i = 0; i < w->withdrawals->len; i++)
+        if (leaver_at(w, i)->due_ns <= clock_mono_ns())
+            give_up_place(w, leaver_at(w, i));
     for (unsigned i = 0; i < before.n; i++) {
         const struct lock_waiter *one = &before.at[i];
         const bool is_ours = one->want.session == session;
@@ -153,17 +223,42 @@ static void withdraw(struct volume *v, fs_ino ino)
     turn_give_up();
 }
 
+/* With the lock held, as the next. */
+static const struct leaver *earliest_leaver(const struct lock_waits *w)
+{
+    const struct leaver *first = NULL;
+    for (guint i = 0; i < w->withdrawals->len; i++)
+        if (!first || leaver_at(w, i)->due_ns < first->due_ns)
+            first = leaver_at(w, i);
+    return first;
+}
+
+/* One write withdraws all of a file. */
+static void remove_due_leavers(struct lock_waits *w, fs_ino ino)
+{
+    const uint64_t now_ns = clock_mono_ns();
+    for (guint i = w->withdrawals->len; i-- > 0;)
+        if (leaver_at(w, i)->ino == ino && leaver_at(w, i)->due_ns <= now_ns) {
+            give_up_place(w, leaver_at(w, i));
+            g_array_remove_index(w->withdrawals, i);
+        }
+}
+
 /* 0: the volume is being closed. */
 static fs_ino next_withdrawal(struct lock_waits *w)
 {
     fs_ino ino = 0;
     pthread_mutex_lock(&w->lock);
-    while (!w->stopping && w->withdrawals->len == 0)
-        (void)pthread_cond_wait(&w->wake, &w->lock);
-    if (!w->stopping) {
-        ino = g_array_index(w->withdrawals, fs_ino, 0);
-        g_array_remove_index(w->withdrawals, 0);
+    while (!w->stopping && !ino) {
+        const struct leaver *next = earliest_leaver(w);
+        if (!next)
+            (void)pthread_cond_wait(&w->wake, &w->lock);
+        else if (clock_mono_ns() < next->due_ns)
+            cond_wait_until(&w->wake, &w->lock, next->due_ns);
+        else
+            ino = next->ino;
     }
+    remove_due_leavers(w, ino);
     pthread_mutex_unlock(&w->lock);
     return ino;
 }
@@ -178,15 +273,59 @@ static void *withdrawer_main(void *volume)
     return NULL;
 }
 
-void waiting_withdraw(struct volume *v, fs_ino ino)
+void waiting_withdraw(struct volume *v, fs_ino ino, const struct range *want, uint32_t ticket,
+                      unsigned keep_ms)
 {
+    if (!ticket)
+        return;
     struct lock_waits *w = v->waiting;
+    struct leaver l = {ino, *want, ticket, clock_mono_ns() + keep_ms * UINT64_C(1000000)};
     pthread_mutex_lock(&w->lock);
-    if (w->withdrawals->len < WITHDRAWALS_MAX && !contains(w->withdrawals, ino))
-        g_array_append_val(w->withdrawals, ino);
+    if (w->withdrawals->len < WITHDRAWALS_MAX)
+        g_array_append_val(w->withdrawals, l);
+    else
+        give_up_place(w, &l);
     if (!w->stopping && !w->withdrawer.started)
         (void)!core_thread_start(&w->withdrawer, withdrawer_main, v);
     pthread_cond_signal(&w->wake);
+    pthread_mutex_unlock(&w->lock);
+}
+
+static bool is_kept_for_owner(const struct leaver *l, fs_ino ino, const struct range *of)
+{
+    return l->ticket && l->ino == ino && l->want.session == of->session &&
+           l->want.owner == of->owner && l->want.flock == of->flock;
+}
+
+uint32_t waiting_resume(struct volume *v, fs_ino ino, const struct range *want)
+{
+    struct lock_waits *w = v->waiting;
+    uint32_t ticket = 0;
+    pthread_mutex_lock(&w->lock);
+    for (guint i = 0; !ticket && i < w->withdrawals->len; i++) {
+        const struct leaver *l = leaver_at(w, i);
+        if (is_kept_for_owner(l, ino, want) && l->want.write == want->write &&
+            l->want.start == want->start && l->want.end == want->end) {
+            ticket = l->ticket;
+            g_array_remove_index(w->withdrawals, i);
+        }
+    }
+    pthread_mutex_unlock(&w->lock);
+    return ticket;
+}
+
+void waiting_abandon(struct volume *v, fs_ino ino, const struct range *unlocked)
+{
+    struct lock_waits *w = v->waiting;
+    pthread_mutex_lock(&w->lock);
+    for (guint i = 0; i < w->withdrawals->len; i++) {
+        struct leaver *l = leaver_at(w, i);
+        if (is_kept_for_owner(l, ino, unlocked) && unlocked->start <= l->want.start &&
+            l->want.end <= unlocked->end) {
+            give_up_place(w, l);
+            pthread_cond_signal(&w->wake);
+        }
+    }
     pthread_mutex_unlock(&w->lock);
 }
 

@@ -12,6 +12,11 @@
 #define LEAVING_NS (LEAVING_MS * UINT64_C(1000000))
 #define CREATORS   1024 /* slots by thread ID; the latest thread wins */
 
+/* No signal ends an unbounded wait earlier, so that a program with a fast timer gets a free lock, or a place in the
+ * queue. A distant mount needs longer for that; but in an outage, a program's time-out must still work. */
+#define UNBOUNDED_MIN_NS UINT64_C(200000000)
+#define ATTEMPT_MAX_NS   UINT64_C(3000000000)
+
 /* --- kinds of requests --- */
 
 /* The kernel checks the permissions of a new file within the same open(2), with a GETATTR. */
@@ -147,8 +152,9 @@ static enum verdict judge_by_state(const struct caller_wait *w)
 enum verdict interrupt_judge(const struct caller_wait *w)
 {
     const bool flushes = w->kind == REQUEST_FLUSHES;
+    const uint64_t grace_ns = w->attempts ? ATTEMPT_MAX_NS : UNBOUNDED_MIN_NS;
 
-    if (w->unbounded && w->interrupted)
+    if (w->unbounded && w->interrupted && (w->ns >= grace_ns || w->unmounting))
         return VERDICT_ABORT;
     if (flushes && w->ns >= LEAVING_NS && interrupt_is_leaving(w->pid))
         return VERDICT_LEAVE;

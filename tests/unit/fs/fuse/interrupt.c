@@ -81,6 +81,32 @@ TEST(any_signal_of_a_hidden_caller_counts_after_ten_seconds)
     assert_int_equal(after(REQUEST_CHANGES, 10, 10), VERDICT_ABORT);
 }
 
+static enum verdict lock_after(uint64_t ms, bool attempts)
+{
+    return interrupt_judge(&(struct caller_wait){.pid = PID,
+                                                 .kind = REQUEST_CHANGES,
+                                                 .ns = ms * (SECOND_NS / 1000),
+                                                 .unbounded = true,
+                                                 .attempts = attempts,
+                                                 .interrupted = true});
+}
+
+TEST(no_signal_ends_a_lock_request_in_its_first_200_ms)
+{
+    new_caller(CALLER_LIVES);
+    assert_int_equal(lock_after(199, false), VERDICT_WAIT);
+    assert_int_equal(lock_after(200, false), VERDICT_ABORT);
+}
+
+TEST(one_that_waits_for_the_cluster_gets_three_seconds_unless_it_is_killed)
+{
+    new_caller(CALLER_LIVES);
+    assert_int_equal(lock_after(2999, true), VERDICT_WAIT);
+    assert_int_equal(lock_after(3000, true), VERDICT_ABORT);
+    new_caller(CALLER_KILLED);
+    assert_int_equal(lock_after(1000, true), VERDICT_ABORT);
+}
+
 static enum request_kind kind_of(uint32_t opcode)
 {
     return interrupt_classify(&(struct fuse_in_header){.opcode = opcode, .pid = PID});
@@ -132,6 +158,8 @@ T_MAIN(T(a_handled_sigint_ends_only_what_has_no_effect), T(an_exit_waits_while_i
        T(a_thread_that_a_normal_exit_has_killed_waits_for_the_files),
        T(the_next_process_with_the_same_number_waits_again),
        T(any_signal_of_a_hidden_caller_counts_after_ten_seconds),
+       T(no_signal_ends_a_lock_request_in_its_first_200_ms),
+       T(one_that_waits_for_the_cluster_gets_three_seconds_unless_it_is_killed),
        T(the_getattr_after_a_create_belongs_to_that_change),
        T(a_change_overrules_a_withdrawal_in_either_order),
        T(an_abort_overrules_a_change_in_either_order))

@@ -69,7 +69,7 @@ struct process {
     uint64_t owner;
     int type, rc;
     unsigned place; /* 1: it was the first to get the lock */
-    _Atomic bool done;
+    _Atomic bool done, attempts;
     struct client_cancel cancel;
     pthread_t thread;
 };
@@ -78,6 +78,7 @@ static void *process_main(void *arg)
 {
     struct process *p = arg;
     volume_thread_cancel(&p->cancel);
+    locks_thread_report(&p->attempts);
     p->rc = lock(p->m, p->owner, p->type, true);
     if (p->rc == 0) {
         p->place = ++grants;
@@ -89,7 +90,7 @@ static void *process_main(void *arg)
 
 static void start(struct process *p, struct mount *m, uint64_t owner, int type)
 {
-    *p = (struct process){.m = m, .owner = owner, .type = type};
+    *p = (struct process){.m = m, .owner = owner, .type = type, .attempts = true};
     T_OK(client_cancel_init(&p->cancel));
     assert_int_equal(pthread_create(&p->thread, NULL, process_main, p), 0);
 }
@@ -268,6 +269,24 @@ TEST(a_mount_alone_reads_and_writes_once_and_gives_up_no_turn)
     end();
 }
 
+static void change_row(void *arg UNUSED)
+{
+    T_OK(lock(&w.a, HOLDER, F_RDLCK, false));
+}
+
+TEST(requests_that_do_not_wait_ask_for_turns_from_a_lost_compare_until_a_refusal)
+{
+    begin(F_RDLCK);
+    fake_before_write(w.b.client, 1, change_row, NULL);
+    T_OK(lock(&w.b, 1, F_RDLCK, false));
+    T_OK(lock(&w.b, 2, F_RDLCK, false));
+    assert_int_equal(fake_turns(w.b.client).used, 2);
+    for (unsigned i = 0; i < 3; i++)
+        T_ERRNO(EAGAIN, lock(&w.b, 3, F_WRLCK, false));
+    assert_int_equal(fake_turns(w.b.client).given_up, 1);
+    end();
+}
+
 TEST(the_grant_brings_the_inode_that_the_last_holder_has_changed)
 {
     begin(F_WRLCK);
@@ -381,6 +400,54 @@ TEST(an_interrupted_lock_request_is_withdrawn)
     T_ERRNO(EINTR, join(&p));
     T_EVENTUALLY(listed() == 0);
     assert_int_equal(row.list->len, 1);
+    end();
+}
+
+/* False also if this machine was too slow to repeat it in time. */
+static bool keeps_ticket_when_repeated(struct process *p)
+{
+    assert_int_equal(listed(), 1);
+    const uint32_t ticket = row.waiters.at[0].ticket;
+    client_cancel_fire(&p->cancel);
+    T_ERRNO(EINTR, join(p));
+    T_OK(lock(&w.a, HOLDER, F_WRLCK, false));
+    queue_up(p, p->m, p->owner, p->type);
+    return listed() == 1 && row.waiters.at[0].ticket == ticket;
+}
+
+TEST(a_request_that_is_repeated_after_a_signal_keeps_its_place)
+{
+    struct process p;
+    begin(F_WRLCK);
+    queue_up(&p, &w.a, 1, F_WRLCK);
+    T_EVENTUALLY(keeps_ticket_when_repeated(&p));
+    release();
+    T_OK(join(&p));
+    end();
+}
+
+TEST(a_close_gives_the_place_up_at_once)
+{
+    struct process p;
+    begin(F_WRLCK);
+    queue_up(&p, &w.b, 1, F_WRLCK);
+    client_cancel_fire(&p.cancel);
+    T_ERRNO(EINTR, join(&p));
+    T_OK(lock(&w.b, 1, F_UNLCK, false));
+    assert_int_equal(listed(), 0);
+    end();
+}
+
+TEST(a_request_reports_when_it_waits_for_the_holder)
+{
+    struct process p;
+    begin(F_WRLCK);
+    start(&p, &w.b, 1, F_WRLCK);
+    T_EVENTUALLY(!p.attempts);
+    assert_int_equal(listed(), 1);
+    release();
+    T_OK(join(&p));
+    assert_true(p.attempts);
     end();
 }
 
@@ -599,12 +666,15 @@ T_MAIN(T(a_waiter_is_due_unless_a_holder_or_an_earlier_due_waiter_conflicts),
        T(requests_that_do_not_wait_pass_a_due_waiter),
        T(more_readers_than_a_row_lists_are_all_served),
        T(a_mount_alone_reads_and_writes_once_and_gives_up_no_turn),
+       T(requests_that_do_not_wait_ask_for_turns_from_a_lost_compare_until_a_refusal),
        T(the_grant_brings_the_inode_that_the_last_holder_has_changed),
        T(no_delegation_is_taken_while_a_waiter_is_listed), T(below_level_9_no_waiter_is_listed),
        T(a_mount_that_has_not_heard_of_level_9_wakes_waiters),
        T(a_mount_sends_its_log_before_it_asks_for_a_turn),
        T(it_gives_the_turn_up_if_a_later_change_holds_up_its_write),
        T(an_interrupted_lock_request_is_withdrawn),
+       T(a_request_that_is_repeated_after_a_signal_keeps_its_place),
+       T(a_close_gives_the_place_up_at_once), T(a_request_reports_when_it_waits_for_the_holder),
        T(all_waiters_of_a_dead_mount_are_struck_at_once),
        T(a_waiter_that_is_due_once_more_is_not_struck_at_once),
        T(a_dead_mount_that_has_filled_the_row_is_struck),
