@@ -255,6 +255,7 @@ void raft_handle_heartbeat_resp(struct raft *r, const struct raft_msg *m)
         return;
     if (m->hint > p->match) /* the acknowledgement was lost, or overtaken */
         acked(r, p, m->hint);
+    progress_adapt(p, m->index, r->election_ticks / 2);
     /* What it says may be one heartbeat old if it was kept back. */
     if (progress_heard(p, m->index, r->heartbeat_ticks * (r->beats ? 2 : 1), r->election_ticks))
         raft_ask_if_lost(r, p);

@@ -98,6 +98,8 @@ struct raft {
     struct raft_hard hard;
     uint64_t now;              /* ticks since the start, those left out not counted */
     bool held_back;            /* raft_hold_back */
+    unsigned disk_patience;    /* raft_set_disk_patience */
+    raft_id successor;         /* raft_set_successor */
     unsigned elapsed, timeout; /* ticks since the leader was heard or the election began; limit */
 
     struct raftlog log;

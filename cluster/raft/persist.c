@@ -89,10 +89,16 @@ void raft_log_reset(struct raft *r, bool kept)
     r->handed = r->log.base;
 }
 
+void raft_set_disk_patience(struct raft *r, unsigned ticks)
+{
+    r->disk_patience = ticks;
+}
+
 bool raft_disk_overdue(const struct raft *r)
 {
-    return r->writes->len > 0 &&
-           r->now - g_array_index(r->writes, struct write, 0).since >= r->election_ticks;
+    const unsigned limit = MAX(r->election_ticks, r->disk_patience);
+
+    return r->writes->len > 0 && r->now - g_array_index(r->writes, struct write, 0).since >= limit;
 }
 
 void raft_hand_out(struct raft *r, struct raft_persist *ret)

@@ -12,8 +12,8 @@ static const unsigned allowed[] = {
 
 static void ring_clear(struct progress *p)
 {
-    p->ring_head = p->ring_n = 0;
-    p->ring_bytes = 0;
+    p->ring_head = p->ring_n = p->n_arrived = 0;
+    p->ring_bytes = p->arrived_bytes = 0;
     p->asked = false;
     p->via = RAFT_NONE;
 }
@@ -73,7 +73,7 @@ bool progress_may_send(const struct progress *p)
 
 bool progress_has_room(const struct progress *p, raft_index commit)
 {
-    return p->match >= commit || p->ring_bytes < p->window;
+    return p->match >= commit || p->ring_bytes - p->arrived_bytes < p->window;
 }
 
 void progress_sent(struct progress *p, raft_index last, raft_term term, uint64_t bytes)
@@ -102,16 +102,19 @@ void progress_route(struct progress *p, raft_id via)
 
 void progress_adapt(struct progress *p, raft_index index, unsigned slow_ticks)
 {
-    for (unsigned i = 0; i < p->ring_n; i++) {
-        const struct inflight *a = &p->ring[(p->ring_head + i) % INFLIGHT_MSGS_MAX];
+    const uint64_t on_link = p->ring_bytes - p->arrived_bytes;
+
+    for (; p->n_arrived < p->ring_n; p->n_arrived++) {
+        const struct inflight *a = &p->ring[(p->ring_head + p->n_arrived) % INFLIGHT_MSGS_MAX];
         if (a->last > index)
             break;
+        p->arrived_bytes += a->bytes;
         const uint64_t took = p->ticks - a->sent_at;
         p->base_ticks = (unsigned)MIN(took, p->base_ticks);
         const uint64_t queued = took - p->base_ticks;
         if (queued >= slow_ticks)
             p->window -= MIN(a->bytes / 2, p->window - WINDOW_BYTES_MIN);
-        else if (p->ring_bytes >= p->window / 2)
+        else if (on_link >= p->window / 2)
             p->window =
                 MIN(p->window + a->bytes * (slow_ticks - queued) / slow_ticks, INFLIGHT_BYTES_MAX);
     }
@@ -121,6 +124,10 @@ static void ring_free(struct progress *p, raft_index upto)
 {
     while (p->ring_n > 0 && p->ring[p->ring_head].last <= upto) {
         p->ring_bytes -= p->ring[p->ring_head].bytes;
+        if (p->n_arrived > 0) {
+            p->n_arrived--;
+            p->arrived_bytes -= p->ring[p->ring_head].bytes;
+        }
         p->ring_head = (p->ring_head + 1) % INFLIGHT_MSGS_MAX;
         p->ring_n--;
     }

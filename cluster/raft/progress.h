@@ -51,8 +51,10 @@ struct progress {
     struct inflight ring[INFLIGHT_MSGS_MAX];
     unsigned ring_head, ring_n;
     uint64_t ring_bytes;
+    unsigned n_arrived;     /* the oldest appends in the ring, which wait only for the member's disk */
+    uint64_t arrived_bytes; /* of these */
     raft_term sent_term;    /* of the newest entry in the ring, which may be compacted by now */
-    uint64_t window;        /* bound of ring_bytes; it follows the member's link and disk */
+    uint64_t window;        /* bound of the other bytes; it follows the member's link */
     unsigned ticks;         /* wraps */
     unsigned base_ticks;    /* the least that an append has taken */
     bool asked;             /* an empty append was sent behind the newest one */
@@ -80,9 +82,10 @@ raft_index progress_last_sent(const struct progress *p); /* 0: no append is unde
 /* Further appends go through `via`, or directly if that is RAFT_NONE. */
 void progress_route(struct progress *p, raft_id via);
 
-/* Before progress_acked: the window shrinks for each append up to `index` that took `slow_ticks`
- * longer than the base, and grows for the others, the more the faster they were. So a member that cannot keep
- * up falls behind in the leader's log, and not in queues that it shares with other groups. */
+/* The member has received everything up to `index`, durably or not; call it before progress_acked, too. The
+ * window shrinks for each append that took `slow_ticks` longer than the base, and grows for the others, the more
+ * the faster they were. So a member with a slow link falls behind in the leader's log, and not in queues that it
+ * shares with other groups. Its disk does not count, because a smaller window would make no sync faster. */
 #define WINDOW_BYTES_MIN   KIB(128)
 #define WINDOW_BYTES_FIRST KIB(512)
 void progress_adapt(struct progress *p, raft_index index, unsigned slow_ticks);

@@ -371,9 +371,14 @@ void raft_snapshot_sent(struct raft *r, raft_id to, raft_index index, bool ok);
  * -ERR_INVALID: a learner, or a voter that is leaving; -ERR_BUSY: under way to another;
  * -ERR_UNREACHABLE: it is suspect. */
 NODISCARD int raft_transfer(struct raft *r, raft_id to);
-/* The voter to hand over to: of those heard within an election time-out the one with the longest
- * log. RAFT_NONE: nobody is there, or this node does not lead. */
+/* The voter to which the core hands over by itself, as when its disk is overdue: of those heard within
+ * an election time-out the one that the host has named, or else the one with the longest log.
+ * RAFT_NONE: nobody is there, or this node does not lead. */
 raft_id raft_transfer_choice(const struct raft *r);
+void raft_set_successor(struct raft *r, raft_id id);
+/* A write is overdue after so many ticks, but not before an election time-out. A leader then steps down,
+ * and a follower does not campaign. */
+void raft_set_disk_patience(struct raft *r, unsigned ticks);
 
 /* Others had better lead: stands for election two more time-outs later, so only if none of them
  * does. */

@@ -47,6 +47,11 @@ bool raft_transfer_expired(struct raft *r)
     return true;
 }
 
+void raft_set_successor(struct raft *r, raft_id id)
+{
+    r->successor = id;
+}
+
 raft_id raft_transfer_choice(const struct raft *r)
 {
     const struct progress *best = NULL;
@@ -56,6 +61,8 @@ raft_id raft_transfer_choice(const struct raft *r)
         if (p->id == r->id || !quorum_is_incoming(&r->conf, p->id) || p->suspect ||
             p->since_heard >= r->election_ticks)
             continue;
+        if (p->id == r->successor)
+            return p->id;
         if (best == NULL || p->match > best->match)
             best = p;
     }

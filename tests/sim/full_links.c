@@ -201,22 +201,33 @@ static void a_crowd_on_slow_disks_upsets_nothing(struct sim *s)
     run_crowd(s, 70);
 }
 
-static void a_leader_with_the_only_slow_disk_stays(struct sim *s)
+/* It may lose the two groups that it leads at most, as slow_parts.c expects. */
+static void run_with_a_slow_disk(struct sim *s, unsigned id)
 {
-    limit_disks(s, host_leader_of(s, 1));
-    run_one(s, 0, 70);
+    const struct watch *w = s->user;
+    limit_disks(s, id);
+    pass(s, SEC(4));
+    expect_held_at_most(s, BY_LOAD);
+    expect_percent_of_rate(s, 70);
+    CHECK(s, sum_of_terms(s) <= w->terms + 2, "more than two terms have ended");
 }
 
-static void a_follower_with_the_only_slow_disk_keeps_its_own_groups(struct sim *s)
+static void a_leader_with_the_only_slow_disk_holds_no_write(struct sim *s)
 {
-    limit_disks(s, host_leader_of(s, 2));
-    run_one(s, 0, 70);
+    one_writes(s, 0);
+    run_with_a_slow_disk(s, host_leader_of(s, 1));
 }
 
-static void a_crowd_with_one_slow_disk_upsets_nothing(struct sim *s)
+static void a_follower_with_the_only_slow_disk_holds_no_write(struct sim *s)
 {
-    limit_disks(s, host_leader_of(s, 1));
-    run_crowd(s, 70);
+    one_writes(s, 0);
+    run_with_a_slow_disk(s, host_leader_of(s, 2));
+}
+
+static void one_slow_disk_in_a_crowd_holds_no_write(struct sim *s)
+{
+    a_crowd_writes(s, 0);
+    run_with_a_slow_disk(s, host_leader_of(s, 1));
 }
 
 /* --- latency ---------------------------------------------------------------------------------- */
@@ -312,7 +323,8 @@ static void control_connections_protect_no_leader_that_cannot_replicate(struct s
 static void heartbeats_pass_a_frame_that_takes_seconds(struct sim *s)
 {
     const struct watch *w = s->user;
-    bandwidth_set(s, host_leader(s), LARGE_BYTES);
+    for (unsigned id = 1; id <= NODES; id++)
+        bandwidth_set(s, id, LARGE_BYTES);
     add_writer(s, 0, 0, LARGE_BYTES);
     start_writers(s, 2, 0);
     pass(s, SEC(10));
@@ -484,9 +496,9 @@ static const struct script scripts[] = {
     {PLAY(a_crowd_in_one_group_takes_turns)},
     {PLAY(one_writer_on_slow_disks_upsets_nothing), .groups = NODES},
     {PLAY(a_crowd_on_slow_disks_upsets_nothing), .groups = NODES},
-    {PLAY(a_leader_with_the_only_slow_disk_stays), .groups = NODES},
-    {PLAY(a_follower_with_the_only_slow_disk_keeps_its_own_groups), .groups = NODES},
-    {PLAY(a_crowd_with_one_slow_disk_upsets_nothing), .groups = NODES},
+    {PLAY(a_leader_with_the_only_slow_disk_holds_no_write), .groups = NODES},
+    {PLAY(a_follower_with_the_only_slow_disk_holds_no_write), .groups = NODES},
+    {PLAY(one_slow_disk_in_a_crowd_holds_no_write), .groups = NODES},
     {PLAY(a_writer_regains_its_rate_after_the_followers_have_moved_away)},
     {PLAY(a_distant_follower_is_never_in_the_middle)},
     {PLAY(cut_control_connections_lose_nothing)},
