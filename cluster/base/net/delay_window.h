@@ -16,9 +16,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* The owner sets the first three fields, and zeroes the others. */
+/* The owner sets the first four fields, and zeroes the others. */
 struct delay_window {
-    uint64_t size, most; /* bytes; size may fall to 0 */
+    uint64_t size, least, most; /* bytes; least <= size <= most */
     uint64_t target_ns;
     uint64_t period;
     uint64_t least_ns[2]; /* in this period and the one before; 0: no transfer has ended */
@@ -37,3 +37,5 @@ void delay_window_sample(struct delay_window *w, uint64_t bytes, uint64_t in_fli
 /* The last transfer met no queue that the owner knows of. So the path itself may have become slower, and
  * the floor rises to the least recent time, but not beyond a second. */
 void delay_window_raise_floor(struct delay_window *w);
+/* The next transfer to end is known to have met no queue, and so sets the base. */
+void delay_window_forget_base(struct delay_window *w);

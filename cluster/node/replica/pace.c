@@ -175,26 +175,24 @@ void pace_charge(struct node *n, enum pace_copy kind, size_t bytes)
 
 /* --- windows ---------------------------------------------------------------------------------- */
 
-void pace_window_init(struct pace_window *w, uint64_t least, uint64_t most)
+void pace_window_init(struct delay_window *w, uint64_t least, uint64_t most)
 {
-    *w = (struct pace_window){.size = least, .least = least, .most = most};
+    *w = (struct delay_window){.size = least, .least = least, .most = most};
 }
 
-struct pace_step pace_step_begin(const struct node *n, const struct pace_window *w, uint64_t amount)
+struct pace_step pace_step_begin(const struct node *n, const struct delay_window *w,
+                                 uint64_t amount)
 {
     return (struct pace_step){amount, n->env.mono_ns(n->env.ctx), w->size == w->least};
 }
 
-/* The window doubles or halves in a round trip. The smallest one makes no queue of its own, so it
- * measures the base anew: a disk or a link may have become slower. */
-void pace_step_end(const struct node *n, struct pace_window *w, const struct pace_step *s,
+/* The smallest window makes no queue of its own, so it measures the base again:
+ * a disk or a link may have become slower. */
+void pace_step_end(const struct node *n, struct delay_window *w, const struct pace_step *s,
                    unsigned share)
 {
-    const uint64_t delay_ns = share == SHARE_ALL ? DELAY_IDLE_NS : DELAY_CLIENTS_NS;
-    const uint64_t took_ns = n->env.mono_ns(n->env.ctx) - s->began_ns;
-    w->base_ns = s->is_probe ? took_ns : MIN(w->base_ns, took_ns);
-    if (took_ns <= w->base_ns + delay_ns)
-        w->size = MIN(w->size + s->amount, w->most);
-    else
-        w->size -= MIN((s->amount + 1) / 2, w->size - w->least);
+    w->target_ns = share == SHARE_ALL ? DELAY_IDLE_NS : DELAY_CLIENTS_NS;
+    if (s->is_probe)
+        delay_window_forget_base(w);
+    delay_window_sample(w, s->amount, w->size, s->began_ns, n->env.mono_ns(n->env.ctx));
 }

@@ -16,6 +16,7 @@
  */
 #pragma once
 
+#include "cluster/base/net/delay_window.h"
 #include "cluster/node/link/conn.h"
 
 #define PACE_TICK_BYTES MIB(1) /* 50 MiB/s */
@@ -47,21 +48,15 @@ bool pace_is_copy_time(const struct node *n, unsigned share);
 void pace_charge(struct node *n, enum pace_copy kind, size_t bytes);
 uint64_t pace_tick_bytes(const struct node *n); /* what states get in any case */
 
-/* How much may be in flight, in any unit. least <= size <= most. */
-struct pace_window {
-    uint64_t size, least, most;
-    uint64_t base_ns; /* what a step takes without a queue */
-};
-
-/* Something that is in flight. */
+/* Something that is in flight, in the unit of its window. */
 struct pace_step {
     uint64_t amount, began_ns;
     bool is_probe; /* the window was at its least */
 };
 
-void pace_window_init(struct pace_window *w, uint64_t least, uint64_t most);
-struct pace_step pace_step_begin(const struct node *n, const struct pace_window *w,
+void pace_window_init(struct delay_window *w, uint64_t least, uint64_t most);
+struct pace_step pace_step_begin(const struct node *n, const struct delay_window *w,
                                  uint64_t amount);
 /* Adapts the window to the time that the step took. A step that fails need not be ended. */
-void pace_step_end(const struct node *n, struct pace_window *w, const struct pace_step *s,
+void pace_step_end(const struct node *n, struct delay_window *w, const struct pace_step *s,
                    unsigned share);

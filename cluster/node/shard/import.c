@@ -64,7 +64,7 @@ struct import {
     uint64_t pass_bytes; /* of this pass, so far */
     bool caught_up;
     struct import_copy copy;
-    struct pace_window deletes;
+    struct delay_window deletes;
     struct pace_step deleting;
 };
 

@@ -242,7 +242,7 @@ static void pull(struct import_copy *c, uint64_t bytes)
 
 static uint64_t next_bytes(const struct import_copy *c)
 {
-    const struct pace_window *w = &c->window;
+    const struct delay_window *w = &c->window;
     const uint64_t most = can_stream(c) ? w->least * PIECE_MOST : w->least;
     return CLAMP(w->size / WINDOW_PIECES_LEAST, w->least, most);
 }

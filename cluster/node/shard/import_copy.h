@@ -33,13 +33,13 @@ struct import_copy {
     uint64_t time, as_of; /* of the last piece, for INSTALL */
 
     /* Private. */
-    raft_index barrier;        /* no STAGE of this shard comes after this entry */
-    struct enc cursor;         /* of the next piece to be logged, */
-    uint64_t seq;              /* and its number */
-    bool is_amid;              /* the last piece did not end a pass */
-    bool is_streaming;         /* the old owner knows where the next pull goes on */
-    GQueue pulls, staged;      /* struct piece, oldest first */
-    struct pace_window window; /* bytes */
+    raft_index barrier;         /* no STAGE of this shard comes after this entry */
+    struct enc cursor;          /* of the next piece to be logged, */
+    uint64_t seq;               /* and its number */
+    bool is_amid;               /* the last piece did not end a pass */
+    bool is_streaming;          /* the old owner knows where the next pull goes on */
+    GQueue pulls, staged;       /* struct piece, oldest first */
+    struct delay_window window; /* bytes */
     uint64_t in_flight;
 };
 

@@ -95,7 +95,7 @@ TEST(a_configured_rate_is_kept)
 }
 
 /* Keeps the window full on a link that takes unit_ms for each unit. Returns the longest delay in ms. */
-static uint64_t fill_window(struct pace_window *w, uint64_t round_trip_ms, uint64_t unit_ms)
+static uint64_t fill_window(struct delay_window *w, uint64_t round_trip_ms, uint64_t unit_ms)
 {
     const struct node n = {.env.mono_ns = read_clock};
     struct pace_step steps[2000] = {0};
@@ -112,14 +112,14 @@ static uint64_t fill_window(struct pace_window *w, uint64_t round_trip_ms, uint6
 
 TEST(a_window_keeps_the_queue_of_a_slow_link_below_an_election_time_out)
 {
-    struct pace_window w;
+    struct delay_window w;
     pace_window_init(&w, 1, 240);
     assert_in_range(fill_window(&w, 1, 20), 100, 400);
 }
 
 TEST(a_window_opens_again_after_the_round_trip_has_grown)
 {
-    struct pace_window w;
+    struct delay_window w;
     pace_window_init(&w, 1, 240);
     fill_window(&w, 1, 0);
     fill_window(&w, 300, 0);
