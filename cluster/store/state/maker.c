@@ -128,21 +128,33 @@ static uint64_t maker_oldest_read(struct store_maker *m UNUSED)
     return read_watch_oldest();
 }
 
-/* Of the first file with this suffix. One that is empty, or was removed just now, is no failure. */
+static uint64_t maker_reads_ended(struct store_maker *m UNUSED)
+{
+    return read_watch_ended();
+}
+
+/* As much as a large read, because the times of the two are compared. */
+#define PROBE_BYTES MIB(1)
+
+/* Of a random file with this suffix, since the drive would cache a fixed one.
+ * One that is shorter, or was removed just now, is no failure. */
 static int probe_file(struct store_files *fs, const char *dir, const char *suffix)
 {
     g_autoptr(GDir) names = g_dir_open(dir, 0, NULL);
     const char *name;
     struct store_file *f;
-    char byte;
     if (!names)
         return -ERR_IO;
-    while ((name = g_dir_read_name(names)) && !g_str_has_suffix(name, suffix))
-        continue;
-    g_autofree char *path = name ? g_build_filename(dir, name, NULL) : NULL;
+    g_autofree char *path = NULL;
+    for (int32_t seen = 0; (name = g_dir_read_name(names));)
+        if (g_str_has_suffix(name, suffix) && g_random_int_range(0, ++seen) == 0) {
+            g_free(path);
+            path = g_build_filename(dir, name, NULL);
+        }
     int err = path ? fs->open(fs, path, &f) : -ERR_NOT_FOUND;
     if (err == 0) {
-        err = fs->read_at(f, &byte, 1, 0, FILE_READ_DISK);
+        g_autofree void *bytes = g_malloc(PROBE_BYTES);
+        err = fs->read_at(f, bytes, PROBE_BYTES, 0, FILE_READ_DISK);
         fs->close(f);
     }
     return err == -ERR_NOT_FOUND || err == -ERR_CORRUPT ? 0 : err;
@@ -202,6 +214,7 @@ struct store_maker *store_rocks_maker_create(void)
         .submit_read = maker_submit_read,
         .forget_read = maker_forget_read,
         .oldest_read = maker_oldest_read,
+        .reads_ended = maker_reads_ended,
         .probe = maker_probe,
         .poll = maker_poll,
         .drain = maker_drain,

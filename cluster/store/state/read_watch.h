@@ -17,8 +17,11 @@ extern "C" {
 void read_watch_begin(void);
 void read_watch_end(void);
 
+/* These two ignore calls of less than a millisecond. */
 /* A number that identifies the oldest call under way; 0: there is none. */
 uint64_t read_watch_oldest(void);
+/* How many calls have ended. */
+uint64_t read_watch_ended(void);
 
 #ifdef __cplusplus
 }

@@ -296,6 +296,8 @@ struct store_maker {
     void (*forget_read)(struct store_maker *m, struct store_job *j);
     /* Identifies the oldest read of a file that waits for the disk; 0: none does. NULL: none ever does. */
     uint64_t (*oldest_read)(struct store_maker *m);
+    /* How many reads have ended that had to wait for the disk. May be NULL. */
+    uint64_t (*reads_ended)(struct store_maker *m);
     /* (job) Reads a little of the store in `dir` from the disk, past the caches. NULL: that works. */
     int (*probe)(struct store_maker *m, const char *dir);
     /* Calls what is done: jobs, reads and flushes. */

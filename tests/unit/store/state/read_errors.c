@@ -33,6 +33,9 @@ ssize_t pread(int fd, void *p, size_t n, off_t at)
     g_autofree char *path = pattern && at < bad_below ? g_file_read_link(link, NULL) : NULL;
     if (!path || fnmatch(pattern, path, 0) != 0)
         return syscall(SYS_pread64, fd, p, n, at);
+    /* Only a call that has lasted for a millisecond is shown. */
+    for (const int64_t end = g_get_monotonic_time() + 2000; g_get_monotonic_time() < end;)
+        continue;
     was_watched = read_watch_oldest() != 0;
     errno = bad_errno;
     return -1;
