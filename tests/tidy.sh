@@ -39,7 +39,7 @@ allow() { # FOLDER: sets $allowed
     cluster/web) allowed="cluster/base cluster/client cluster/http cluster/survey cluster/web" ;;
     cluster/setup | cluster/http) allowed="cluster/base $1" ;;
     cluster/node/callback) allowed="cluster/base cluster/node/callback" ;; # pure
-    cluster/node | cluster/node/*) allowed="cluster/base cluster/raft cluster/store cluster/kv cluster/node cluster/node/link cluster/node/replica cluster/node/txn cluster/node/shard cluster/node/member cluster/node/balance cluster/node/callback cluster/node/flow cluster/node/scrub cluster/node/snapshot" ;;
+    cluster/node | cluster/node/*) allowed="cluster/base cluster/raft cluster/store cluster/kv cluster/node cluster/node/link cluster/node/replica cluster/node/txn cluster/node/shard cluster/node/member cluster/node/balance cluster/node/callback cluster/node/flow cluster/node/scrub cluster/node/slow cluster/node/snapshot" ;;
     cluster/raftfsd) allowed="cluster/base cluster/activity cluster/http cluster/setup cluster/survey cluster/web cluster/node cluster/raftfsd" ;;
     # raft, store and kv: the files of a stopped node (dump).
     cluster/ctl) allowed="cluster/base cluster/activity cluster/client cluster/survey cluster/backup cluster/setup cluster/raft cluster/store cluster/kv cluster/ctl" ;;

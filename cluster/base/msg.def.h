@@ -176,6 +176,15 @@ enum refill_wish {
 #define STORE_VERIFIED_FIELDS(F, L) F(U32, gid) F(U64, applied) F(U8, is_repaired)
 /* From LEVEL_9 on (cluster/node/replica/read_hang.h): READ_PROBE, and its answer READS_WORK. */
 #define READ_PROBE_FIELDS(F, L) F(U32, gid)
+/* From LEVEL_10 on. cluster/node/link/report.h explains the fields. */
+#define NODE_REPORT_FIELDS(F, L)                                                                   \
+    F(U8, unfit) F(U32, log_us) F(U32, log_bytes) F(U64, log_rate) F(U32, longest_log_us)          \
+    F(U32, sync_us) F(U32, read_us) F(U8, wants_read_time) F(U8, link_is_full) F(U16, link_loss)   \
+    L(slow_verdict, verdicts, 16)
+/* From LEVEL_10 on (cluster/node/slow/sampler.h). LINK_SAMPLE answers LINK_MEASURE; PADDING is ignored. */
+#define LINK_MEASURE_FIELDS(F, L) F(U32, to) F(U32, ms) F(U32, tick_bytes)
+#define LINK_SAMPLE_FIELDS(F, L)  F(U64, rate) F(U8, was_full) F(U32, segments) F(U32, lost)
+#define PADDING_FIELDS(F, L)      F(BYTES, zeros)
 /* In the log (cluster/kv/lost/lost_inline.h). key: a client's. counter: its shard's, as the leader saw it. */
 #define ABANDON_FIELDS(F, L) F(BYTES, key) F(U64, counter)
 

@@ -130,6 +130,9 @@ enum replica_state {
 #define GROUP_READINESS_FIELDS(F, L)                                                               \
     F(U32, gid) F(U8, state) L(member_readiness, members, NODES_MAX)
 
+/* A part of a node is slow (proto/slow_part.h): its figure, that of other nodes, and the age of both. */
+#define SLOW_VERDICT_FIELDS(F, L) F(U8, part) F(U64, own) F(U64, others) F(U32, age_s)
+
 #define GROUP_MEMBER_FIELDS(F, L) F(U32, node)
 /* Where a group's replicas were at first, shall be, and are; shall be nowhere: all who held it were
  * removed, it is gone. */
@@ -228,6 +231,7 @@ enum { ROW_THERE = 0, ROW_GONE = 1, ROW_DAMAGED = 2 };
     X(check_piece, CHECK_PIECE_FIELDS)                                                             \
     X(scrub_issue, SCRUB_ISSUE_FIELDS)                                                             \
     X(member, MEMBER_FIELDS)                                                                       \
+    X(slow_verdict, SLOW_VERDICT_FIELDS)                                                           \
     X(member_readiness, MEMBER_READINESS_FIELDS)                                                   \
     X(group_readiness, GROUP_READINESS_FIELDS)                                                     \
     X(group_member, GROUP_MEMBER_FIELDS)                                                           \

@@ -176,6 +176,10 @@
     X(shard_stream, 211, SHARD_STREAM_FIELDS)                                                      \
     X(shard_stream_reply, 212, SHARD_STREAM_REPLY_FIELDS)                                          \
     X(pace, 213, PACE_FIELDS)                                                                      \
+    X(node_report, 214, NODE_REPORT_FIELDS)                                                        \
+    X(link_measure, 215, LINK_MEASURE_FIELDS)                                                      \
+    X(link_sample, 216, LINK_SAMPLE_FIELDS)                                                        \
+    X(padding, 217, PADDING_FIELDS)                                                                \
     X(config_get, 88, CONFIG_GET_FIELDS)                                                           \
     X(config_preview, 89, CONFIG_CHANGE_FIELDS)                                                    \
     X(config_reply, 90, CONFIG_REPLY_FIELDS)

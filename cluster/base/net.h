@@ -38,6 +38,7 @@ struct net_peer {
     const char *text;          /* address and name, for messages */
     const struct client_cert *cert; /* msg.h; borrowed for the call of on_open; may be NULL */
     uint64_t machine;               /* a hash of its IP address; 0: unknown */
+    bool is_remote;                 /* on another machine, as far as the addresses tell */
 };
 
 /* How far the bytes of a connection have come. TLS's own bytes may be counted, too. */
@@ -46,8 +47,14 @@ struct net_backlog {
     size_t unacked;           /* these, and those that the other machine has not acknowledged yet */
     uint64_t acked, received; /* since it was opened, with parts of frames */
     uint32_t round_trip_us; /* the least of the last minutes */
-    /* Segments with data that were sent since it was opened, and the retransmissions among them. They wrap. */
+    /* Segments with data that were sent since it was opened, and the retransmissions among them. Both wrap. A
+     * retransmission that turns out to have been needless is subtracted again. */
     uint32_t segments, retransmitted;
+};
+
+/* The bytes that a network interface has carried, for all programs of the machine. */
+struct net_traffic {
+    uint64_t sent, received;
 };
 
 struct net_conn;
@@ -69,6 +76,8 @@ struct net_ops {
     size_t (*queued)(const struct net_conn *c);
     /* Costs system calls. All is 0 unless it is an open TCP connection. A net may leave it NULL. */
     struct net_backlog (*backlog)(const struct net_conn *c);
+    /* Of the interface that c uses; 0 if that is not known. Costs system calls. May be NULL. */
+    struct net_traffic (*traffic)(struct net_conn *c);
     void (*close)(struct net_conn *c); /* on_close follows later with -ERR_CANCELED */
 
     /* For detours (detour.h). A net without them leaves all three NULL. */

@@ -36,9 +36,14 @@ void node_log_ticket(struct node *n, struct group *g, uint64_t ticket)
     g_array_append_val(n->gathered, t);
 }
 
+uint64_t node_log_ticks(const struct node *n)
+{
+    return n->log_busy && !n->log_done ? n->now - n->submitted_at : 0;
+}
+
 bool node_log_overdue(const struct node *n)
 {
     if (n->log_full)
         return n->now - n->full_since > n->config.election_ticks;
-    return n->log_busy && !n->log_done && n->now - n->submitted_at > n->config.election_ticks;
+    return node_log_ticks(n) > MAX(n->config.election_ticks, n->log_patience);
 }

@@ -63,6 +63,7 @@ struct node_counters {
     uint64_t turns, turns_expired;        /* turn.h */
     uint64_t leased_reads;                /* leased_read.h: answered without a read point */
     uint64_t scrub_bytes;
+    uint64_t padding_bytes;               /* slow/sampler.h */
     uint64_t sent[RAFT_REPAIR_RESP + 1];  /* raft messages, by type */
     uint64_t raft_dropped, raft_received; /* messages */
     uint64_t raft_frames_sent, raft_frames_received;
@@ -140,6 +141,7 @@ struct node {
     uint64_t submitted_ns;
     uint64_t submitted_bytes;
     uint64_t log_slow_at; /* tick: a write took SLOW_LOG_MS; 0: none did */
+    unsigned log_patience; /* ticks: several times as long as the recent writes took */
     bool starting;        /* until the first log write is durable no group may act */
 
     GPtrArray *groups;       /* struct group *, by gid */
@@ -186,6 +188,14 @@ struct node {
     size_t request_bytes;
     size_t queued_write_bytes; /* flow/write_queue.c */
     struct saturation *saturation; /* flow/saturation.h */
+    struct slow_disk *slow_disk;   /* these four: slow/ */
+    struct slow_link *slow_link;
+    struct sampler *sampler;
+    struct verdicts *verdicts;
+    unsigned slow_parts;     /* a bit for each enum slow_part that has a verdict */
+    bool shares_bad_link;    /* member/fitness.c: another node of this machine has one on its link */
+    unsigned reported_unfit; /* slow/slow_parts.c: in the last report, */
+    uint64_t report_until;   /* which is repeated until this tick */
     uint64_t free_bytes;    /* on the disk when housekeeping looked, less space_taken */
     uint64_t large_reserve; /* space.c: what large stores need free, as of the same look */
     uint64_t freed_bytes;   /* removed on the nearly full disk, and not written again since */
@@ -226,8 +236,10 @@ NORETURN void node_fatal(struct node *n, int err, const char *fmt, ...) PRINTF_L
 /* Ticks since creation by env.mono_ns, also those that the host left out: what leases go by. */
 uint64_t node_clock(const struct node *n);
 
-/* A log write has been under way, or has waited for room, for longer than an election time-out: a
- * core that leads steps down by itself, the status says why. */
+/* For how long the present log write has been under way; 0: none is. */
+uint64_t node_log_ticks(const struct node *n);
+/* That is longer than an election time-out and than log_patience, or a write has waited so long for room.
+ * The status then says that the disk hangs. */
 bool node_log_overdue(const struct node *n);
 /* Notes the ticket of a record that was just queued in the wal. */
 void node_log_ticket(struct node *n, struct group *g, uint64_t ticket);

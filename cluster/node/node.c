@@ -27,6 +27,7 @@
 #include "cluster/node/member/cert_list.h"
 #include "cluster/node/member/clocks.h"
 #include "cluster/node/member/drain.h"
+#include "cluster/node/member/fitness.h"
 #include "cluster/node/member/heal.h"
 #include "cluster/node/member/leader_move.h"
 #include "cluster/node/member/leader_spread.h"
@@ -65,6 +66,8 @@
 #include "cluster/node/shard/export.h"
 #include "cluster/node/shard/import.h"
 #include "cluster/node/shard/write_throttle.h"
+#include "cluster/node/slow/slow_disk.h"
+#include "cluster/node/slow/slow_parts.h"
 #include "cluster/node/turn.h"
 #include "cluster/node/txn/coordinate.h"
 #include "cluster/node/txn/lock_queue.h"
@@ -92,7 +95,7 @@ static const struct replica_part *const parts[] = {
     &write_once_part,    &heal_part,         &bootstrap_part,    &lock_queue_part,
     &invalidate_part,    &recall_part,       &listen_part,       &move_verify_part,
     &balancer_part,      &disk_reports_part, &shard_sizes_part,  &repair_throttle_part,
-    &write_queue_part,   &chain_part,
+    &write_queue_part,   &chain_part,        &slow_disk_part,
     &transfer_room_part,
     &settings_part,      &turn_part,         NULL,
 };
@@ -237,6 +240,7 @@ int node_create(const struct node_config *config, const struct node_env *env, st
     pace_init(n);
     read_hang_init(n);
     saturation_init(n);
+    slow_parts_init(n);
     err = peers_init(n, msg);
     if (err == 0)
         err = make_dirs(n, msg);
@@ -278,6 +282,7 @@ void node_destroy(struct node *n)
     pace_finish(n);
     read_hang_finish(n);
     saturation_finish(n);
+    slow_parts_finish(n);
     settings_finish(n);
     read_only_mounts_finish(n);
     cert_list_finish(n);
@@ -360,6 +365,7 @@ static void log_again(struct node *n)
 static void count_log_time(struct node *n)
 {
     uint64_t us = (n->env.mono_ns(n->env.ctx) - n->submitted_ns) / 1000;
+    slow_disk_count_write(n, us, n->submitted_bytes);
     n->counters.log_sync_us = (n->counters.log_sync_us * 15 + us) / 16;
     n->counters.log_sync_bytes = (n->counters.log_sync_bytes * 15 + n->submitted_bytes) / 16;
 }
@@ -480,6 +486,26 @@ static void free_segments(struct node *n)
     table_each(n, flush_if_small);
 }
 
+static void keep_house(struct node *n)
+{
+    space_house(n);
+    wal_restate_groups(n->wal, node_level(n) >= LEVEL_9);
+    incarnations_house(n);
+    promise_house(n);
+    if (n->starting)
+        return;
+    clocks_house(n);
+    damage_house(n);
+    read_hang_house(n);
+    inputs_house(n);
+    zone_house(n);
+    cert_list_house(n);
+    leader_spread_house(n);
+    replica_drop_house(n);
+    free_segments(n);
+    table_each(n, group_house);
+}
+
 void node_tick(struct node *n)
 {
     n->now++;
@@ -503,25 +529,10 @@ void node_tick(struct node *n)
     saturation_tick(n);
     clocks_tick(n);
     conns_tick(n);
-    if (n->now % HOUSE_TICKS != 0)
-        return;
-    space_house(n);
-    wal_restate_groups(n->wal, node_level(n) >= LEVEL_9);
-    incarnations_house(n);
-    promise_house(n);
-    if (n->starting)
-        return;
-    clocks_house(n);
-    damage_house(n);
-    read_hang_house(n);
-    inputs_house(n);
-    drain_house(n);
-    zone_house(n);
-    cert_list_house(n);
-    leader_spread_house(n);
-    replica_drop_house(n);
-    free_segments(n);
-    table_each(n, group_house);
+    if (n->now % HOUSE_TICKS == 0)
+        keep_house(n);
+    slow_parts_tick(n);
+    fitness_tick(n);
 }
 
 /* --- other services on the same connections --------------------------------------------------- */

@@ -5,6 +5,7 @@
 #include "cluster/node/replica/page_repair.h"
 #include "cluster/node/replica/refill.h"
 #include "cluster/node/serve.h"
+#include "cluster/node/slow/sampler.h"
 #include "cluster/node/snapshot/reclaim.h"
 #include "cluster/node/snapshot/serve.h"
 #include "cluster/node/snapshot/mark.h"
@@ -141,6 +142,10 @@ static const struct request_kind kinds[] = {
     {MSG_store_verified, MAY(ROLE_NODE), true, serve_store_verified},
     {MSG_read_probe, MAY(ROLE_NODE), true, serve_read_probe},
     {MSG_reads_work, MAY(ROLE_NODE), true, serve_reads_work},
+    {MSG_node_report, MAY(ROLE_NODE), true, serve_node_report},
+    {MSG_link_measure, MAY(ROLE_NODE), true, serve_link_measure},
+    {MSG_link_sample, MAY(ROLE_NODE), true, serve_link_sample},
+    {MSG_padding, MAY(ROLE_NODE), true, serve_padding},
     {MSG_page_copy, MAY(ROLE_NODE), true, serve_page_copy},
     {MSG_detour_ask, ANYONE, false, serve_detour_ask},
     {MSG_detour_offer, MAY(ROLE_NODE), true, serve_detour_offer},

@@ -30,6 +30,7 @@
 #include "cluster/node/session.h"
 #include "cluster/node/shard/bootstrap.h"
 #include "cluster/node/shard/import.h"
+#include "cluster/node/slow/verdict.h"
 #include "cluster/node/txn/lock_queue.h"
 #include "cluster/node/wait.h"
 #include "cluster/store/wal/archive.h"
@@ -304,6 +305,7 @@ static uint32_t fill_counters(struct node *n, struct counter *ret, uint32_t max)
         {"control_frames_sent", c->control_frames_sent},
         {"relayed_bytes", c->relayed_bytes},
         {"chains_aborted", c->chains_aborted},
+        {"padding_bytes", c->padding_bytes},
         {"log_bytes", wal_bytes(n->wal)},
         {"entries_applied", c->entries_applied},
         {"proposals", c->proposals},
@@ -395,7 +397,8 @@ static uint32_t fill_counters(struct node *n, struct counter *ret, uint32_t max)
     count = admission_counters(n, ret, count, max);
     count = settings_counters(n, ret, count, max);
     count = reclaim_counters(n, ret, count, max);
-    return fill_sent(n, ret, scrub_counters(n, ret, count, max), max);
+    count = fill_sent(n, ret, scrub_counters(n, ret, count, max), max);
+    return verdict_counters(n, ret, count, max);
 }
 
 /* What it points to is in n->scratch. */

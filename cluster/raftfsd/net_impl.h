@@ -30,6 +30,7 @@
 #include "cluster/base/buf.h"
 #include "cluster/base/log.h"
 #include "cluster/base/msg.h"
+#include "cluster/base/net/interface.h"
 #include "cluster/base/net/resolve.h"
 #include "cluster/base/net/tls.h"
 #include "cluster/raftfsd/net_uv.h"
@@ -96,6 +97,8 @@ struct uv_conn {
         size_t bytes;
         uint64_t n_small_since; /* frames after the last large one */
     } large; /* its recent large frames, in both directions */
+    bool has_interface; /* it was looked up */
+    struct interface interface;
     GList life_link, dirty_link, more_link;
     char text[ADDR_TEXT_MAX + 40]; /* address, and name once known */
 };
@@ -185,6 +188,7 @@ void stream_refused(struct uv_conn *c, int err); /* conn_die, with a log line if
 void stream_deliver(struct uv_conn *c, const struct frame *frame);
 void stream_read_later(struct uv_conn *c); /* in net_uv_deliver, whatever the poll says */
 size_t stream_queued(const struct net_conn *conn);
+struct net_traffic stream_traffic(struct net_conn *conn);
 struct net_backlog stream_backlog(const struct net_conn *conn);
 bool stream_is_abandoned(int fd); /* the peer has closed it, whatever is still to be read */
 void stream_handshake(struct uv_conn *c);

@@ -156,6 +156,7 @@ void stream_handshake(struct uv_conn *c)
         .text = c->text,
         .cert = &cert,
         .machine = machine_of(c->fd),
+        .is_remote = socket_is_remote(c->fd),
     };
     conn_opened(c, &peer);
 }
@@ -276,6 +277,16 @@ size_t stream_queued(const struct net_conn *conn)
 {
     const struct uv_conn *c = (const struct uv_conn *)conn;
     return c->loan ? c->loan->unsent : c->out.n;
+}
+
+struct net_traffic stream_traffic(struct net_conn *conn)
+{
+    struct uv_conn *c = (struct uv_conn *)conn;
+    if (c->stage == STAGE_OPEN && !c->has_interface) {
+        c->interface = interface_of(c->fd);
+        c->has_interface = true;
+    }
+    return interface_traffic(&c->interface);
 }
 
 struct net_backlog stream_backlog(const struct net_conn *conn)

@@ -272,6 +272,7 @@ static const struct net_ops uv_net_ops = {
     .send = stream_send,
     .queued = stream_queued,
     .backlog = stream_backlog,
+    .traffic = stream_traffic,
     .close = uv_close_conn,
     .stalled = detour_stalled,
     .dial_via = detour_dial,

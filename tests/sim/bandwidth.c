@@ -31,6 +31,7 @@ struct bandwidth {
     struct {
         struct lane out_lane, in_lane;
         struct port out, in;
+        struct net_traffic traffic;
     } links[SIM_NODES + 1];
     GQueue moving; /* the flows that have items, and wait for nothing */
     struct rng rng;
@@ -95,6 +96,8 @@ static void advance(struct sim *s)
         struct flow *f = l->data;
         const uint64_t before = bytes_out(f);
         f->progress += MIN(f->rate * (s->now - b->advanced_at), left_of_first(f));
+        b->links[f->from].traffic.sent += bytes_out(f) - before;
+        b->links[f->to].traffic.received += bytes_out(f) - before;
         if (bytes_out(f) > before)
             add_burst(f, &(struct burst){b->advanced_at, s->now, bytes_out(f) - before, f->delay});
     }
@@ -287,6 +290,12 @@ void bandwidth_set_lanes(struct sim *s, unsigned machine, struct lane out, struc
 void bandwidth_set(struct sim *s, unsigned machine, uint64_t rate)
 {
     bandwidth_set_lanes(s, machine, (struct lane){.rate = rate}, (struct lane){.rate = rate});
+}
+
+struct net_traffic bandwidth_traffic(struct sim *s, unsigned machine)
+{
+    advance(s);
+    return s->bandwidth->links[machine].traffic;
 }
 
 bool flow_is_limited(const struct sim *s, const struct flow *f)

@@ -46,7 +46,8 @@ void bandwidth_init(struct sim *s); /* all links get profile.link_rate */
 void bandwidth_finish(struct sim *s);
 /* Only in a run that has a link_rate. */
 void bandwidth_set_lanes(struct sim *s, unsigned machine, struct lane out, struct lane in);
-void bandwidth_set(struct sim *s, unsigned machine, uint64_t rate); /* of both, without loss */
+void bandwidth_set(struct sim *s, unsigned machine, uint64_t rate);    /* of both, without loss */
+struct net_traffic bandwidth_traffic(struct sim *s, unsigned machine); /* 0 without a link_rate */
 
 /* Takes the item. Without a limit, on_sent is called at once. */
 void flow_send(struct sim *s, struct flow *f, struct event *item, size_t bytes);

@@ -66,6 +66,11 @@ uint64_t cold_oldest(struct sim_node *sn)
     return e ? e->number : 0;
 }
 
+uint64_t cold_ended(struct sim_node *sn)
+{
+    return sn->cold.submitted - sn->cold.reads.length;
+}
+
 void cold_forget(struct sim_node *sn, struct store_job *j)
 {
     for (GList *l = sn->cold.reads.head; l; l = l->next) {

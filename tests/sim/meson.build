@@ -58,8 +58,10 @@ test('sim-full-links',
   executable('full_links', 'full_links.c', 'load_script.c',
     include_directories: root, implicit_include_directories: false, dependencies: [draw_dep, sim_dep]),
   suite: 'plain', timeout: 300)
-slow_parts = executable('slow_parts', 'slow_parts.c', 'slow_script.c', 'load_script.c',
-  include_directories: root, implicit_include_directories: false, dependencies: [draw_dep, sim_dep])
+test('sim-slow-parts',
+  executable('slow_parts', 'slow_parts.c', 'slow_script.c', 'load_script.c',
+    include_directories: root, implicit_include_directories: false, dependencies: [draw_dep, sim_dep]),
+  suite: 'plain', timeout: 300)
 test('sim-last-replica',
   executable('last_replica', 'last_replica.c',
     include_directories: root, implicit_include_directories: false, dependencies: [draw_dep, sim_dep]),

@@ -431,6 +431,7 @@ static void connect_to(struct sim_conn *c, const struct net_peer *me)
     o->flow = (struct flow){c->far, machine, on_sent};
     c->peer.machine = 1 + c->far;
     o->peer.machine = 1 + machine;
+    c->peer.is_remote = o->peer.is_remote = machine != c->far;
     uint64_t delay = net_delay(s);
     post_kind(o, ARRIVE_OPEN, 0, delay);
     post_kind(c, ARRIVE_OPEN, 0, 2 * delay);
@@ -634,6 +635,7 @@ static const struct net_ops net_ops = {
     .dial = op_dial,
     .send = op_send,
     .queued = op_queued,
+    .traffic = net_traffic,
     .backlog = net_backlog_of,
     .close = op_close,
     .stalled = op_stalled,

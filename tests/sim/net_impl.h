@@ -41,3 +41,4 @@ void net_send_raft(struct sim *s, struct sim_conn *to, struct bytes frame); /* a
 uint64_t net_distance(const struct sim_conn *c); /* the further delay between its two ends */
 void net_measure_path(struct sim_conn *c);       /* before it sends */
 struct net_backlog net_backlog_of(const struct net_conn *nc);
+struct net_traffic net_traffic(struct net_conn *nc);

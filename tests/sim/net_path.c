@@ -34,3 +34,9 @@ struct net_backlog net_backlog_of(const struct net_conn *nc)
     }
     return b;
 }
+
+struct net_traffic net_traffic(struct net_conn *nc)
+{
+    const struct sim_conn *c = (const struct sim_conn *)nc;
+    return bandwidth_traffic(c->sim, c->flow.from);
+}

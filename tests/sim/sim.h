@@ -465,9 +465,10 @@ struct store *state_real(struct sim_node *sn, uint32_t gid); /* NULL: it is not 
 
 void cold_init(struct sim_node *sn); /* of a new disk */
 void cold_miss_always(struct sim_node *sn);
-/* As store_maker.submit_read, forget_read and oldest_read. */
+/* As store_maker.submit_read, forget_read, reads_ended and oldest_read. */
 void cold_submit(struct sim_node *sn, struct store_job *j, bool urgent);
 void cold_forget(struct sim_node *sn, struct store_job *j);
+uint64_t cold_ended(struct sim_node *sn);
 uint64_t cold_oldest(struct sim_node *sn);
 void cold_abandon(struct sim_node *sn); /* as state_abandon */
 

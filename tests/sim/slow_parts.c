@@ -18,6 +18,7 @@
 #define DEFECT(id, ...) static const struct defect id = {.name = #id, __VA_ARGS__}
 
 DEFECT(slow_syncs, .verdict = SLOW_DISK, .sync_delay = MS(350));
+DEFECT(stalling_syncs, .sync_delay = MS(1500));
 DEFECT(varying_syncs, .verdict = SLOW_DISK, .sync_delay = MS(10), .sync_jitter = MS(190));
 DEFECT(a_slow_disk, .verdict = SLOW_DISK, .tolerated = SLOW_READS, .disk_rate = SLOW);
 DEFECT(slow_reads, .verdict = SLOW_READS, .read_time = MS(300));
@@ -62,18 +63,24 @@ static void speed_up_links(struct sim *s)
         bandwidth_set(s, machine, 6 * RATE);
 }
 
+/* Losses are random, so a test of them may have to be repeated. */
+static uint64_t notice_of(const struct defect *d)
+{
+    return d->verdict == LOSSY_LINK ? 5 * NOTICE : NOTICE;
+}
+
 static void expect_named(struct sim *s, unsigned id, const struct defect *d)
 {
     const uint64_t began = s->now;
-    PASS_UNTIL(s, NOTICE, trial_of(s)->verdicts[id] & d->verdict);
-    expect_within(s, "named", s->now - began, NOTICE);
+    PASS_UNTIL(s, notice_of(d), trial_of(s)->verdicts[id] & d->verdict);
+    expect_within(s, "named", s->now - began, notice_of(d));
 }
 
 static void expect_named_and_deposed(struct sim *s, unsigned id, const struct defect *d)
 {
     const uint64_t began = s->now;
     expect_named(s, id, d);
-    PASS_UNTIL(s, NOTICE - (s->now - began), !leads_any(s, id) && host_leader(s));
+    PASS_UNTIL(s, notice_of(d) - (s->now - began), !leads_any(s, id) && host_leader(s));
     expect(s, !leads_any(s, id), "it leads nothing");
 }
 
@@ -160,8 +167,13 @@ static void one_slow_part_is_named_and_cheap(struct sim *s, const struct script 
         pass(s, NOTICE / 2);
     else
         expect_named_and_deposed(s, id, c->defect);
+    if (c->defect->disk_rate > 0) /* its memory takes the first appends at the speed of the link */
+        pass(s, 2 * SEC(INFLIGHT_BYTES_MAX) / RATE);
     const bool has_led = leads_any(s, id);
-    expect_percent_of_yardstick(s, c->defect, load, 80);
+    /* Unlike a dead node, one that has the bandwidth takes up to half of the leader's link while no chain runs. */
+    const bool has_bandwidth =
+        c->defect->disk_rate == 0 && c->defect->in.rate == 0 && c->defect->read_time == 0;
+    expect_percent_of_yardstick(s, c->defect, load, has_bandwidth && s->n == 3 ? 45 : 80);
     expect(s, has_led || !leads_any(s, id), "it does not lead again");
     expect(s, !c->at_follower || sum_of_terms(s) == terms, "no new term");
 }
@@ -173,6 +185,12 @@ static void syncs_that_take_ten_times_as_long_are_named(struct sim *s, const str
     set_all(s, &a_hard_disk);
     set_defect(s, victim(s, c), &a_worn_disk);
     expect_named_and_deposed(s, victim(s, c), &a_worn_disk);
+}
+
+static void small_writes_alone_reveal(struct sim *s, const struct script *c)
+{
+    set_defect(s, victim(s, c), c->defect);
+    expect_named_and_deposed(s, victim(s, c), c->defect);
 }
 
 static void a_follower_with_slow_syncs_has_a_bounded_lag(struct sim *s, const struct script *c)
@@ -401,12 +419,15 @@ static const struct script scripts[] = {
     {PLAY(a_death_beside_a_slow_follower_holds_no_save_for_long)},
     {PLAY(a_copy_takes_seconds_although_the_leader_has_a_bad_cable)},
     {PLAY(syncs_that_take_ten_times_as_long_are_named)},
+    {WITH(small_writes_alone_reveal, a_lossy_link)},
+    {WITH(small_writes_alone_reveal, a_lossy_link_in)},
     {PLAY(a_follower_with_slow_syncs_has_a_bounded_lag)},
     {PLAY(a_leader_with_a_hung_disk_is_deposed_at_once)},
     {WITH(no_other_node_is_blamed_for, a_slow_link), .groups = 3},
     {WITH(no_other_node_is_blamed_for, a_lossy_link), .groups = 3},
     {PLAY(healing_moves_no_replica_off_a_slow_node), .nodes = 5, .groups = 1, .heal_after_s = 3},
     {WITH(nothing_changes_if_all_nodes_have, slow_syncs)},
+    {WITH(nothing_changes_if_all_nodes_have, stalling_syncs)},
     {WITH(nothing_changes_if_all_nodes_have, varying_syncs)},
     {WITH(nothing_changes_if_all_nodes_have, a_slow_disk)},
     {WITH(nothing_changes_if_all_nodes_have, slow_reads)},
@@ -483,15 +504,15 @@ static void run_variants(struct suite *suite, const struct defect *d, bool at_fo
 
 int main(int argc, char **argv)
 {
-    static const struct defect *const defects[] = {&slow_syncs,      &a_slow_disk,    &a_slow_link,
-                                                   &a_slow_link_out, &a_slow_link_in, &a_lossy_link,
-                                                   &a_lossy_link_in};
+    static const struct defect *const defects[] = {
+        &slow_syncs, &a_slow_disk, &a_slow_link, &a_slow_link_out, &a_slow_link_in, &a_lossy_link};
     struct suite suite = {.seed = script_seed(), .pattern = argc > 1 ? argv[1] : NULL};
     trace_catch_signals();
     for (size_t i = 0; i < ARRAY_LEN(scripts); i++)
         run(&suite, &scripts[i]);
     for (size_t i = 0; i < ARRAY_LEN(defects); i++) {
-        run_variants(&suite, defects[i], false);
+        if (defects[i] != &a_slow_link_in) /* only clients send much to the leader of all groups */
+            run_variants(&suite, defects[i], false);
         run_variants(&suite, defects[i], true);
     }
     run_variants(&suite, &slow_reads, false);

@@ -443,6 +443,11 @@ static uint64_t maker_oldest_read(struct store_maker *m)
     return cold_oldest(owner_of(m));
 }
 
+static uint64_t maker_reads_ended(struct store_maker *m)
+{
+    return cold_ended(owner_of(m));
+}
+
 static void maker_poll(struct store_maker *m)
 {
 }
@@ -481,6 +486,7 @@ void state_init(struct sim_node *sn)
     m->maker.submit_read = maker_submit_read;
     m->maker.forget_read = maker_forget_read;
     m->maker.oldest_read = maker_oldest_read;
+    m->maker.reads_ended = maker_reads_ended;
     m->maker.poll = maker_poll;
     m->maker.drain = maker_drain;
     m->maker.image_open = maker_image_open;

@@ -61,7 +61,7 @@ struct net_backlog tcp_backlog(int fd, size_t queued)
         .received = info.tcpi_bytes_received,
         .round_trip_us = info.tcpi_min_rtt,
         .segments = info.tcpi_data_segs_out,
-        .retransmitted = info.tcpi_total_retrans,
+        .retransmitted = info.tcpi_total_retrans - info.tcpi_dsack_dups,
     };
 }
 

@@ -2,6 +2,7 @@
 #include "cluster/node/flow/chain.h"
 #include "cluster/base/level.h"
 #include "cluster/node/link/peer.h"
+#include "cluster/node/member/fitness.h"
 #include "cluster/node/member/zone.h"
 #include "cluster/node/part.h"
 
@@ -99,10 +100,20 @@ static const char *follower_fault(const struct node *n, const struct follower *f
                                                                         : NULL;
 }
 
+static bool is_slow(const struct follower *f)
+{
+    return report_latest(f->peer)->m.unfit & UNFIT_SLOW;
+}
+
+/* One with slow syncs keeps up at a distance. Without the chain it would take half of the leader's link. */
+static bool lags(const struct node *n, const struct follower *f)
+{
+    return n->now - f->goal_at > (is_slow(f) ? 3 : 1) * (uint64_t)n->config.election_ticks;
+}
+
 static bool one_lags(const struct group *g)
 {
-    const struct follower *f = g->chain->followers;
-    return g->node->now - MIN(f[0].goal_at, f[1].goal_at) > g->node->config.election_ticks;
+    return lags(g->node, &g->chain->followers[0]) || lags(g->node, &g->chain->followers[1]);
 }
 
 /* Why there must be no chain now; NULL: all is well. */
@@ -115,6 +126,9 @@ static const char *find_fault(struct group *g)
         return "its members or its leader change";
     if (n->now - c->commit_at > n->config.election_ticks)
         return "nothing commits";
+    const struct follower *middle = &c->followers[c->followers[1].view.id == c->middle];
+    if (is_slow(middle) && (c->middle != RAFT_NONE || is_slow(&c->followers[1])))
+        return "the middle follower has a slow disk or link";
     const char *fault = follower_fault(n, &c->followers[0]);
     return fault ? fault : follower_fault(n, &c->followers[1]);
 }
@@ -173,12 +187,14 @@ static bool is_farther(const struct follower *a, const struct follower *b)
            (uint64_t)b->peer->congestion.backlog.round_trip_us + FARTHER_US;
 }
 
-/* A distant follower comes last, because each commit waits for the middle one. Else the writer's machine
+/* A slow or distant follower comes last, because each commit waits for the middle one. Else the writer's machine
  * does, because it sends all bytes once already. Otherwise all leaders go round the ids in one
  * direction, so that each machine sends on one link. */
 static unsigned choose_middle(const struct chain *c, raft_id self)
 {
     const struct follower *f = c->followers;
+    if (is_slow(&f[0]) || is_slow(&f[1]))
+        return is_slow(&f[0]);
     if (is_farther(&f[0], &f[1]) || is_farther(&f[1], &f[0]))
         return is_farther(&f[0], &f[1]);
     const bool first_writes = f[0].peer->link->machine == c->machine;

@@ -5,12 +5,17 @@
 #include "cluster/node/flow/chain.h"
 #include "cluster/node/flow/saturation.h"
 #include "cluster/node/link/request.h"
+#include "cluster/node/member/fitness.h"
 #include "cluster/node/part.h"
 #include "cluster/node/replica/table.h"
+#include "cluster/node/slow/slow_disk.h"
 
 #define WINDOW_MOST (UNCOMMITTED_BYTES_MAX / 2)
 /* Saving a small file takes several commits, each of which waits so long. */
 #define DELAY_NS UINT64_C(50000000)
+/* Syncs that vary are no queue, and a smaller window would not shorten them. So the target grows with their time. */
+#define DELAY_SYNCS  3
+#define DELAY_MAX_NS UINT64_C(500000000)
 
 struct queued_write {
     struct request *request; /* without a body, which has a budget of its own here */
@@ -72,6 +77,7 @@ static void count_committed(struct group *g)
     raft_get_status(g->raft, &s);
     while ((e = g_queue_peek_head(&q->entries)) != NULL && e->index <= MIN(s.commit, s.persisted)) {
         const uint64_t now = now_ns(g->node);
+        q->window.target_ns = MIN(DELAY_NS + DELAY_SYNCS * slow_disk_sync_ns(g), DELAY_MAX_NS);
         delay_window_sample(&q->window, e->bytes, e->in_flight, e->proposed_ns, now);
         if (e->is_alone)
             delay_window_raise_floor(&q->window);
@@ -82,6 +88,11 @@ static void count_committed(struct group *g)
 }
 
 /* --- the queue -------------------------------------------------------------------------------- */
+
+static bool is_held(const struct group *g)
+{
+    return g->hold || fitness_holds_writes(g);
+}
 
 /* Returns the write's request, which has its body again. */
 static struct request *dequeue(struct group *g, GList *link)
@@ -137,7 +148,7 @@ int write_queue_admit(struct group *g, struct conn *c, uint64_t id, const struct
     chain_note_writer(g, t->client, c->machine);
     /* The batches of a delegation have an order, and a recall may wait for them. */
     if (n->again_queued || delegation_is_used(t) ||
-        (q->waiting.length == 0 && !g->hold && delay_window_is_open(&q->window, q->in_flight)))
+        (q->waiting.length == 0 && !is_held(g) && delay_window_is_open(&q->window, q->in_flight)))
         return 0;
     struct queued_write w = {
         .session = t->client, .seq = t->seq, .turn = take_turn(g, c, id, t, body.n)};
@@ -164,7 +175,7 @@ static bool may_release(const struct group *g)
         return false;
     if (!group_is_leader(g)) /* its disk is full; they go on, to be refused */
         return true;
-    return !g->hold && (q->is_overtaken || delay_window_is_open(&q->window, q->in_flight));
+    return !is_held(g) && (q->is_overtaken || delay_window_is_open(&q->window, q->in_flight));
 }
 
 static void release(struct group *g)

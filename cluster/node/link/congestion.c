@@ -63,3 +63,12 @@ struct conn *congestion_bypass(struct node *n, const struct peer *p)
 {
     return wants_control(n, p) ? conn_find(n, p->congestion.control) : NULL;
 }
+
+void congestion_send_urgent(struct node *n, const struct peer *p, struct bytes frame)
+{
+    struct conn *control = congestion_bypass(n, p);
+    if (control)
+        (void)conn_send(control, frame);
+    if (p->link)
+        (void)conn_send(p->link, frame);
+}

@@ -31,3 +31,5 @@ struct congestion {
 void congestion_tick(struct node *n, struct peer *p);
 /* The control connection, if it is to be used now; else NULL. */
 struct conn *congestion_bypass(struct node *n, const struct peer *p);
+/* Sends a small frame on the link and on that connection. So it may arrive twice, or not at all. */
+void congestion_send_urgent(struct node *n, const struct peer *p, struct bytes frame);

@@ -208,6 +208,7 @@ static void on_open(void *ctx, struct net_conn *nc, const struct net_peer *peer,
     c->read_only = peer->read_only;
     c->key = peer->key;
     c->machine = peer->machine;
+    c->is_remote = peer->is_remote;
     c->guest = peer->guest;
     c->guest.directory = g_strdup(peer->guest.directory);
     if (peer->cert)

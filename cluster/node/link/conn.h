@@ -39,7 +39,9 @@ struct conn {
     unsigned n_requests; /* waiting here for an answer */
     GList *link;         /* in node.conn_list */
     uint64_t machine;    /* net_peer */
+    bool is_remote;      /* net_peer */
     uint64_t sent;       /* bytes of all frames */
+    uint64_t sent_seen, unsent_seen; /* of a client, when link/meter.c last looked */
 
     /* Detours (reroute.h, forward.h). A probe and a forwarded connection are never greeted. */
     uint32_t via;       /* the third node that it goes through; 0: none, or not told */

@@ -32,7 +32,9 @@
 
 #include "cluster/base/net/slowness.h"
 #include "cluster/node/link/congestion.h"
+#include "cluster/node/link/meter.h"
 #include "cluster/node/link/outbox.h"
+#include "cluster/node/link/report.h"
 #include "cluster/node/link/reroute.h"
 
 /* A member's time of day (clocks.h). */
@@ -73,6 +75,9 @@ struct peer {
     struct peer_clock clock;
     struct peer_reroute path;
     struct congestion congestion;
+    struct link_meter meter;
+    struct report report;
+    uint64_t reads_work_until; /* tick; it has answered a probe (replica/read_hang.h) */
     struct outbox outbox; /* the messages that wait for it */
 };
 

@@ -4,8 +4,6 @@
 #include "cluster/node/link/conn.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/request.h"
-#include "cluster/node/member/drain.h"
-#include "cluster/node/replica/refill.h"
 #include "cluster/node/replica/table.h"
 
 #define MS_NS     INT64_C(1000000)
@@ -16,8 +14,6 @@
 #define TRIP_NS (uint64_t)(1000 * MS_NS)
 /* A member's clock is known for so long after its last answer: links come and go. */
 #define KNOWN_TICKS TICKS(600000)
-/* Between two attempts to hand a group over. */
-#define AGAIN_TICKS TICKS(30000)
 
 static uint64_t mono(const struct node *n)
 {
@@ -71,6 +67,11 @@ int64_t clocks_off_ms(const struct node *n)
 static bool is_known(const struct node *n, const struct peer *p)
 {
     return p->clock.told_at > 0 && n->now - p->clock.told_at <= KNOWN_TICKS;
+}
+
+bool clocks_may_be_off(const struct node *n, const struct peer *p)
+{
+    return is_known(n, p) ? differ(p->clock.distance, n->clocks.distance) : n->clocks.off_ns != 0;
 }
 
 static int by_value(const void *a, const void *b)
@@ -164,37 +165,6 @@ int serve_clock_seen(struct conn *c, uint64_t id, struct bytes body)
 
 /* --- leading ---------------------------------------------------------------------------------- */
 
-/* The member with the longest log whose clock is right. */
-static raft_id with_right_clock(const struct group *g)
-{
-    struct node *n = g->node;
-    struct raft_progress_view view[RAFT_MEMBERS_MAX];
-    const struct raft_progress_view *best = NULL;
-    unsigned count = raft_get_progress(g->raft, view, ARRAY_LEN(view));
-    for (unsigned i = 0; i < count; i++) {
-        const struct raft_progress_view *v = &view[i];
-        const struct peer *p = peer_find(n, v->id);
-        if (p && is_known(n, p) && !differ(p->clock.distance, n->clocks.distance) && v->voter &&
-            v->caught_up && !v->suspect && !drain_has(n, v->id) && !refill_is_asking(g, v->id) &&
-            (!best || v->match > best->match))
-            best = v;
-    }
-    return best ? best->id : RAFT_NONE;
-}
-
-static void clocks_give_way(struct group *g)
-{
-    struct node *n = g->node;
-    if (!group_is_leader(g) || group_hands_over(g) || n->now < g->clock_again)
-        return;
-    raft_id to = with_right_clock(g);
-    if (to == RAFT_NONE || raft_transfer(g->raft, to) < 0)
-        return;
-    g->clock_again = n->now + AGAIN_TICKS;
-    group_touch(g);
-    node_log(n, LOG_INFO, "hand-over gid=%u to=%u why=\"the clock is off\"", g->gid, to);
-}
-
 /* Logs by how much this group's entries are ahead of the cluster's time, so that dates go back to
  * it. The times of the entries themselves go on from where they are. */
 static void set_dates_right(struct group *g)
@@ -215,11 +185,6 @@ static void set_dates_right(struct group *g)
 void clocks_house(struct node *n)
 {
     clocks_compare(n);
-    for (guint i = 0; i < n->groups->len; i++) {
-        struct group *g = g_ptr_array_index(n->groups, i);
-        if (n->clocks.off_ns != 0)
-            clocks_give_way(g);
-        if (n->clocks.sure)
-            set_dates_right(g);
-    }
+    if (n->clocks.sure)
+        table_each(n, set_dates_right);
 }

@@ -9,9 +9,7 @@
  * earlier is believed. A node that knows no other clock goes by its own.
  *
  * A node whose clock is off by more than CLOCK_OFF_MS goes by the cluster's time; its log and
- * status say so. It does not lead, with one exception: it may be the only one left with a whole log.
- * So it stands for election when nobody else was elected in time, and hands over as soon as another
- * one has all.
+ * status say so. It lets others lead (fitness.h).
  *
  * Dates of a group that are far beyond the cluster's time, because of a clock that nobody compared,
  * go back to it: its leader logs by how much (KV_CMD_CLOCK, kv/timestamps.c), if more than half of all
@@ -38,9 +36,11 @@ void clocks_saw(struct node *n, uint64_t date);
 
 /* By how much our clock is ahead of the cluster's time, if that is too much; else 0. */
 int64_t clocks_off_ms(const struct node *n);
+/* The same holds of that member's clock. One that is not known counts as no better than ours. */
+bool clocks_may_be_off(const struct node *n, const struct peer *p);
 
 void clocks_tick(struct node *n);  /* asks */
-void clocks_house(struct node *n); /* each HOUSE_TICKS: compares, hands over, sets dates right */
+void clocks_house(struct node *n); /* each HOUSE_TICKS: compares, sets dates right */
 
 /* For the table of serve.c. CLOCK: a member asks or answers; CLOCK_SEEN: a date that a client saw.
  */

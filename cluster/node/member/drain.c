@@ -3,8 +3,6 @@
 #include "cluster/base/search.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/member/membership.h"
-#include "cluster/node/replica/refill.h"
-#include "cluster/node/replica/table.h"
 
 bool drain_has(const struct node *n, uint32_t id)
 {
@@ -21,45 +19,6 @@ void drain_tick(struct node *n)
 bool node_drained(const struct node *n)
 {
     return n->drained;
-}
-
-/* --- handing over ----------------------------------------------------------------------------- */
-
-raft_id drain_heir(const struct group *g)
-{
-    struct raft_progress_view view[RAFT_MEMBERS_MAX];
-    const struct raft_progress_view *best = NULL;
-    raft_id to = raft_transfer_choice(g->raft);
-    if (to == RAFT_NONE || (!drain_has(g->node, to) && !refill_is_asking(g, to)))
-        return to;
-    unsigned count = raft_get_progress(g->raft, view, ARRAY_LEN(view));
-    for (unsigned i = 0; i < count; i++) {
-        const struct raft_progress_view *v = &view[i];
-        if (v->voter && v->caught_up && !v->suspect && v->id != g->node->config.id &&
-            !drain_has(g->node, v->id) && !refill_is_asking(g, v->id) &&
-            (!best || v->match > best->match))
-            best = v;
-    }
-    return best ? best->id : to;
-}
-
-static void drain_hand_over(struct group *g)
-{
-    struct node *n = g->node;
-    if (!group_is_leader(g) || group_hands_over(g))
-        return;
-    raft_id to = drain_heir(g);
-    if (to == RAFT_NONE || drain_has(n, to) || refill_is_asking(g, to) ||
-        raft_transfer(g->raft, to) < 0)
-        return;
-    group_touch(g);
-    node_log(n, LOG_INFO, "hand-over gid=%u to=%u why=\"this node is drained\"", g->gid, to);
-}
-
-void drain_house(struct node *n)
-{
-    if (drain_has(n, n->config.id))
-        table_each(n, drain_hand_over);
 }
 
 /* --- what is refused -------------------------------------------------------------------------- */

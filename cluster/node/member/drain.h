@@ -7,9 +7,7 @@
  * MEMBER_RESUME). Its record says so (kv/meta/nodes.h); so all nodes know it, and it outlasts restarts
  * and leaders. Its replicas stay where they are, vote, and count.
  *
- * The node hands over what it leads, and others hand nothing over to it. It stands for election
- * later than others, not never: it may have the only whole log. Then it hands over as soon as
- * another one has all.
+ * The node hands over what it leads (fitness.h), and serves no reads as a follower.
  */
 #pragma once
 
@@ -18,12 +16,7 @@
 
 /* As applied here. */
 bool drain_has(const struct node *n, uint32_t id);
-/* The voter to hand this group over to: as raft_transfer_choice, but a drained one only if there is
- * no other. */
-raft_id drain_heir(const struct group *g);
 void drain_tick(struct node *n);
-/* Each HOUSE_TICKS. */
-void drain_house(struct node *n);
 
 /* May the node go for a while, as the leader of group 0 sees it? -ERR_UNREACHABLE, with text: a
  * group would be left without a majority that answers and is not drained. */

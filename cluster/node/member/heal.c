@@ -8,6 +8,7 @@
 #include "cluster/node/link/request.h"
 #include "cluster/node/member/clocks.h"
 #include "cluster/node/member/drain.h"
+#include "cluster/node/member/fitness.h"
 #include "cluster/node/member/heal_plan.h"
 #include "cluster/node/member/membership.h"
 #include "cluster/node/member/records.h"
@@ -214,9 +215,7 @@ static int change_voters(struct group *g0, const struct heal_change *c)
     raft_term term;
     group_touch(g0);
     if (c->from == g0->node->config.id) { /* the next leader comes to the same decision */
-        raft_id heir = drain_heir(g0);
-        if (heir != RAFT_NONE)
-            (void)!raft_transfer(g0->raft, heir);
+        (void)!fitness_hand_over(g0, fitness_successor(g0), "this node is to lose its vote");
         return -ERR_NOT_LEADER;
     }
     for (unsigned i = 0; i < to.n_learners; i++)

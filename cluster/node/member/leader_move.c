@@ -2,18 +2,24 @@
 #include "cluster/node/member/leader_move.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/member/drain.h"
+#include "cluster/node/member/fitness.h"
 #include "cluster/node/member/leader_spread.h"
 #include "cluster/node/replica/table.h"
 
 static void leader_move_refuse(struct group *g, struct request *r, raft_id to, int err)
 {
-    char text[100];
+    char text[160];
     switch (err) {
     case -ERR_NOT_FOUND:
         g_snprintf(text, sizeof(text), "n%u is not a member of group %u", to, g->gid);
         break;
     case -ERR_DENIED:
-        g_snprintf(text, sizeof(text), "n%u is drained; first: raftfsctl node resume n%u", to, to);
+        if (drain_has(g->node, to))
+            g_snprintf(text, sizeof(text), "n%u is drained; first: raftfsctl node resume n%u", to, to);
+        else
+            g_snprintf(text, sizeof(text),
+                       "n%u has a slow disk or link, and would hand group %u back; see: raftfsctl health",
+                       to, g->gid);
         break;
     case -ERR_INVALID:
         g_snprintf(text, sizeof(text), "n%u does not vote in group %u, it cannot lead it", to,
@@ -32,9 +38,10 @@ static void leader_move(struct group *g, struct request *r, raft_id to)
         request_fail(r, -ERR_NOT_LEADER, group_hint(g), NULL);
         return;
     }
-    int err = g->move                  ? -ERR_BUSY
-              : drain_has(g->node, to) ? -ERR_DENIED
-                                       : raft_transfer(g->raft, to);
+    const bool is_slow = (fitness_rank(g, to) & UNFIT_SLOW) && fitness_has_better(g, to);
+    int err = g->move                             ? -ERR_BUSY
+              : drain_has(g->node, to) || is_slow ? -ERR_DENIED
+                                                  : raft_transfer(g->raft, to);
     if (err < 0) {
         leader_move_refuse(g, r, to, err);
         return;

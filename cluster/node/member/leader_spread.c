@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/member/leader_spread.h"
 #include "cluster/node/link/ask.h"
-#include "cluster/node/member/clocks.h"
 #include "cluster/node/member/drain.h"
+#include "cluster/node/member/fitness.h"
 #include "cluster/node/member/records.h"
 #include "cluster/node/member/replicas.h"
 #include "cluster/node/part.h"
-#include "cluster/node/replica/read_hang.h"
 #include "cluster/node/replica/space.h"
 
 /* So long after a group came here this node does not ask for it again: a leadership that is lost
@@ -60,7 +59,7 @@ static uint32_t leader_spread_choose(const struct node *n, const struct kv_group
 
 static bool is_well(const struct node *n)
 {
-    return !n->left && !space_refuses(n) && clocks_off_ms(n) == 0 && !node_log_overdue(n) && read_hang_ms(n) == 0 &&
+    return !space_refuses(n) && !node_log_overdue(n) &&
            (n->log_slow_at == 0 || n->now - n->log_slow_at >= ticks(n, SPREAD_CALM));
 }
 
@@ -84,7 +83,7 @@ static bool may_ask(const struct group *g)
 {
     const struct node *n = g->node;
     struct raft_status s;
-    if (group_is_paused(g) || g->starting || group_is_full(g) || group_is_damaged(g))
+    if (group_is_paused(g) || g->starting || group_is_full(g) || fitness_rank(g, n->config.id) > 0)
         return false;
     raft_get_status(g->raft, &s);
     return s.leader != RAFT_NONE && s.leader != s.id && !s.suspect &&

@@ -8,8 +8,8 @@
  * agree: group by group, the node of its home that should lead the fewest groups so far (with
  * automatic placement: shards); of several the first by replicas_turn; never one that is drained.
  *
- * That node asks, not the leader, for it knows best whether it is well: room on the disk, a log
- * that is written in time, no repair, not about to leave. It asks when things are calm: the same
+ * That node asks, not the leader, for it knows best whether it is well: fit to lead (fitness.h),
+ * with a log that is written in time. It asks when things are calm: the same
  * leader for SPREAD_CALM, no shard and no replica on the way. The leader refuses while the node
  * lags. One group at a time, and each node in its turn of the clock, so there is rarely more than
  * one hand-over in the cluster. A group that is lost again soon is not asked for again at once.

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/member/leave.h"
-#include "cluster/node/member/drain.h"
-#include "cluster/node/replica/table.h"
+#include "cluster/node/member/fitness.h"
 
 /* Is the group still ours to hand over, or without a leader that we know of? */
 static bool waits(const struct group *g)
@@ -13,14 +12,11 @@ static bool waits(const struct group *g)
 
 static void leave_hand_over(struct group *g)
 {
-    raft_id to = drain_heir(g);
+    raft_id to = fitness_successor(g);
     if (to == RAFT_NONE || !group_is_leader(g))
         return;
-    int err = raft_transfer(g->raft, to);
-    group_touch(g);
+    int err = fitness_hand_over(g, to, "this node stops");
     g->leaving = err == 0 || err == -ERR_BUSY; /* BUSY: it is being handed over already */
-    if (err == 0)
-        node_log(g->node, LOG_INFO, "hand-over gid=%u to=%u", g->gid, to);
 }
 
 void leave_tick(struct node *n)

@@ -8,6 +8,7 @@
 #include "cluster/node/link/request.h"
 #include "cluster/node/member/clocks.h"
 #include "cluster/node/member/drain.h"
+#include "cluster/node/member/fitness.h"
 #include "cluster/node/member/membership.h"
 #include "cluster/node/member/met.h"
 #include "cluster/node/member/replicas.h"
@@ -273,13 +274,12 @@ static int check_promote(struct group *g, uint32_t id, struct errmsg *msg)
 static int member_change_hand_over(struct group *g, struct errmsg *msg)
 {
     struct raft_status s;
-    raft_id to = drain_heir(g);
+    raft_id to = fitness_successor(g);
     if (to == RAFT_NONE)
         return errmsg_set(msg, -ERR_UNREACHABLE,
                           "n%u leads, and no other voter answers that could take over",
                           g->node->config.id);
-    int err = raft_transfer(g->raft, to);
-    group_touch(g);
+    int err = fitness_hand_over(g, to, "this node is being removed");
     if (err < 0 && err != -ERR_BUSY) /* BUSY: it is handing over already */
         return errmsg_set(msg, err, "n%u cannot hand leadership over: %s", g->node->config.id,
                           err_text(err));

@@ -5,7 +5,7 @@
 #include "cluster/node/link/ask.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/member/clocks.h"
-#include "cluster/node/member/drain.h"
+#include "cluster/node/member/fitness.h"
 #include "cluster/node/member/membership.h"
 #include "cluster/node/part.h"
 #include "cluster/node/replica/move_verify.h"
@@ -153,11 +153,9 @@ static bool same_voters(const struct raft_conf *a, const struct raft_conf *b)
 /* All other voters are in home by now. A damaged one would hand back, and never be refilled. */
 static void hand_over_home(struct group *g)
 {
-    raft_id to = drain_heir(g);
-    if (refill_is_asking(g, to))
-        to = refill_sound_heir(g);
-    if (to != RAFT_NONE && raft_transfer(g->raft, to) == 0)
-        group_touch(g);
+    const raft_id to = fitness_successor(g);
+    if (to != RAFT_NONE && !refill_is_asking(g, to))
+        (void)!fitness_hand_over(g, to, "its replica moves to another node");
 }
 
 /* Makes the nodes of home the voters. This leader stays one for now if it is not in home. */

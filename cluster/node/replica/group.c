@@ -4,7 +4,7 @@
 #include "cluster/node/link/request.h"
 #include "cluster/node/member/admission.h"
 #include "cluster/node/member/clocks.h"
-#include "cluster/node/member/drain.h"
+#include "cluster/node/member/fitness.h"
 #include "cluster/node/member/membership.h"
 #include "cluster/node/member/quarantine.h"
 #include "cluster/node/member/replicas.h"
@@ -305,11 +305,6 @@ static unsigned rank_of(const struct group *g, const struct raft_conf *conf)
     return before;
 }
 
-static bool others_should_lead(const struct node *n)
-{
-    return clocks_off_ms(n) != 0 || drain_has(n, n->config.id) || read_hang_ms(n) > 0;
-}
-
 static bool is_candidate(const struct group *g)
 {
     struct raft_status s;
@@ -325,7 +320,7 @@ static void campaign_at_start(struct group *g)
 {
     struct node *n = g->node;
     const struct raft_conf *conf = raft_get_conf(g->raft);
-    if (g->leader_seen || group_is_alone(g) || group_is_damaged(g) || others_should_lead(n))
+    if (g->leader_seen || group_is_alone(g) || group_is_damaged(g) || fitness_has_better(g, n->config.id))
         return;
     if (!peers_reach_majority(n, conf) || admission_is_pending(n)) {
         g->campaign_at = 0;
@@ -348,7 +343,7 @@ void group_tick(struct group *g)
     if (group_is_paused(g) || g->starting)
         return;
     group_clock(g);
-    raft_hold_back(g->raft, group_is_damaged(g) || others_should_lead(g->node));
+    raft_hold_back(g->raft, fitness_has_better(g, g->node->config.id));
     thrift_trial_tick(&g->trial);
     raft_be_thrifty(g->raft, thrift_trial_way(&g->trial));
     if (!admission_is_pending(g->node))
@@ -424,6 +419,11 @@ static bool follows(const struct group *g)
     raft_get_status(g->raft, &s);
     return !group_is_paused(g) && !group_is_damaged(g) && read_hang_ms(g->node) == 0 && s.leader != RAFT_NONE &&
            s.leader != s.id && conf_has(raft_get_conf(g->raft), s.id);
+}
+
+bool group_offers_reads(const struct group *g)
+{
+    return !node_drained(g->node) && !(g->node->slow_parts & SLOW_DISK_PARTS);
 }
 
 void group_clock(struct group *g)
@@ -518,7 +518,8 @@ int group_read_for(struct group *g, struct conn *c, uint64_t id, unsigned type, 
     struct request *r = request_create(g->node, c, id, type, body);
     if (!r)
         return -ERR_BUSY;
-    r->anywhere = (type == MSG_txn || type == MSG_snapshot_read) && c->read_anywhere;
+    r->anywhere = (type == MSG_txn || type == MSG_snapshot_read) && c->read_anywhere &&
+                  group_offers_reads(g);
     group_read(g, r);
     return 0;
 }

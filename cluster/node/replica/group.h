@@ -84,6 +84,15 @@ struct log_mark {
     uint64_t bytes; /* applied since start, in all */
 };
 
+/* An unfit leader's attempts to hand over (member/fitness.c). */
+struct succession {
+    unsigned rank, attempts;
+    uint64_t again_at;   /* tick */
+    uint64_t hold_until; /* tick up to which it waits for the successor to reach `goal`; 0: it does not */
+    raft_index goal;
+    bool gave_way; /* it has tried since its disk is nearly full */
+};
+
 struct group {
     struct node *node;
     uint32_t gid;
@@ -109,9 +118,7 @@ struct group {
     uint64_t clock_base;  /* node_clock when it was made */
     bool leader_seen;     /* since the start */
     uint64_t campaign_at; /* tick; 0: not due yet */
-    uint64_t clock_again; /* tick: clocks.c does not hand over before */
-    uint64_t hang_again;  /* tick: nor does read_hang.c */
-    bool gave_way;        /* led when the disk became nearly full (space.h), and handed over */
+    struct succession succession;
 
     uint64_t requests, requests_seen; /* since the start; at the last look */
     uint32_t load; /* requests a second, times 1000: an average, the last seconds count most */
@@ -172,6 +179,8 @@ struct group {
     struct scrub *scrub;
     struct scrub_replica *scrub_replica;
     raft_index scrub_asked; /* scrub/pass.c: this leadership's newest entry; 0: none */
+    raft_id scrub_damaged[VOTERS_MAX]; /* scrub/walk.c: members with damage that is not repaired */
+    unsigned n_scrub_damaged;
     struct hold *hold;  /* moment.h; NULL: none */
     uint64_t last_hold; /* so many began */
     struct snapshot_server *snapshots; /* NULL unless this replica leads group 0 */
@@ -245,6 +254,8 @@ int group_propose(struct group *g, enum kv_command cmd, struct bytes body, struc
 /* The request waits for a read point and is then served (node.on_read). A follower takes it, too,
  * if r->anywhere is set. */
 void group_read(struct group *g, struct request *r);
+/* A node that is drained or has a slow disk leaves the reads of clients and jobs to the leader. */
+bool group_offers_reads(const struct group *g);
 /* True: the result that was just read under `read` may be answered. False: the lease ended
  * meanwhile, and the request, which is taken over, waits for another read point. */
 bool group_read_holds(struct group *g, const struct raft_read *read, struct request *r);

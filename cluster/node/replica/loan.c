@@ -134,7 +134,7 @@ void node_lend(struct node *n, struct bytes lo, struct bytes hi, node_lend_fn *l
     struct loan *l = g_new0(struct loan, 1);
     struct request *r = request_create(n, NULL, 0, MSG_txn, enc_view(&txn));
     *l = (struct loan){.lent = lent, .arg = arg, .lock = PTHREAD_MUTEX_INITIALIZER};
-    r->anywhere = true;
+    r->anywhere = group_offers_reads(g);
     r->own = l;
     r->on_end = tell_borrower;
     group_read(g, r);

@@ -3,14 +3,12 @@
 #include "cluster/base/level.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/request.h"
-#include "cluster/node/member/drain.h"
-#include "cluster/node/replica/refill.h"
+#include "cluster/node/replica/group.h"
 #include "cluster/node/replica/table.h"
-#include "cluster/raft/quorum.h"
 
-#define PROBE_MS        3000 /* a probe that takes longer proves nothing */
-#define RECOVERY_MS     5000 /* without a slow read; one look may fall between two of them */
-#define HAND_OVER_AGAIN 4    /* election time-outs */
+#define PROBE_MS    3000 /* a probe that takes longer proves nothing */
+#define RECOVERY_MS 5000 /* without a slow read; one look may fall between two of them */
+#define PROBE_PAUSE 20   /* times as long as a probe took, before read_probe_us repeats it */
 
 /* It may outlive the replica. */
 struct probe {
@@ -18,7 +16,8 @@ struct probe {
     struct node *node;
     uint32_t gid;
     char *dir;
-    uint64_t token, began; /* of the asker's connection; tick */
+    uint64_t token, began; /* of the asker's connection, or 0; tick */
+    uint64_t began_ns;
     int err;
 };
 
@@ -27,7 +26,8 @@ struct read_hang {
     uint64_t since;   /* the tick at which that was first seen; in a hang, the read that began it */
     uint64_t slow_at; /* the last tick at which a read had been under way for a second */
     bool hangs;
-    GPtrArray *probes; /* under way; one for each group at most */
+    GPtrArray *probes;              /* under way; one for each group at most */
+    uint64_t probe_us, probe_again; /* what the last one took; tick */
 };
 
 uint64_t read_hang_ms(const struct node *n)
@@ -37,51 +37,23 @@ uint64_t read_hang_ms(const struct node *n)
 
 /* --- the leader ------------------------------------------------------------------------------- */
 
-static bool wants_heir(const struct group *g)
-{
-    return g->node->read_hang->hangs && group_is_leader(g) && !group_hands_over(g) &&
-           g->node->now >= g->hang_again;
-}
-
-static bool could_lead(const struct group *g, const struct raft_progress_view *v)
-{
-    return quorum_is_incoming(raft_get_conf(g->raft), v->id) && v->caught_up &&
-           !refill_is_asking(g, v->id) && !drain_has(g->node, v->id);
-}
-
 static void ask_voters(struct group *g)
 {
-    struct raft_progress_view view[RAFT_MEMBERS_MAX];
-    unsigned count = wants_heir(g) ? raft_get_progress(g->raft, view, ARRAY_LEN(view)) : 0;
+    const struct raft_conf *conf = raft_get_conf(g->raft);
     const struct msg_read_probe m = {g->gid};
-    for (unsigned i = 0; i < count; i++) {
-        const struct peer *p = peer_find(g->node, view[i].id);
-        if (could_lead(g, &view[i]) && p && p->link && p->link->level >= LEVEL_9)
+    for (unsigned i = 0; group_is_leader(g) && i < conf->n_voters; i++) {
+        const struct peer *p = peer_find(g->node, conf->voters[i]);
+        if (p && p->link && p->link->level >= LEVEL_9)
             CONN_ANSWER(g->node, p->link->token, read_probe, 0, &m);
     }
 }
 
-static void hand_over(struct group *g, raft_id to)
-{
-    struct node *n = g->node;
-    if (raft_transfer(g->raft, to) < 0)
-        return;
-    g->hang_again = n->now + (uint64_t)HAND_OVER_AGAIN * n->config.election_ticks;
-    group_touch(g);
-    node_log(n, LOG_INFO, "hand-over gid=%u to=%u why=\"reads of the disk hang\"", g->gid, to);
-}
-
 int serve_reads_work(struct conn *c, uint64_t id, struct bytes body)
 {
-    struct raft_progress_view view[RAFT_MEMBERS_MAX];
     struct msg_reads_work m;
     if (dec_reads_work(body, &c->node->scratch, &m) < 0)
         return MALFORMED;
-    struct group *g = node_group(c->node, m.gid);
-    unsigned count = g && wants_heir(g) ? raft_get_progress(g->raft, view, ARRAY_LEN(view)) : 0;
-    for (unsigned i = 0; i < count; i++)
-        if (view[i].id == c->peer->id && could_lead(g, &view[i]))
-            hand_over(g, view[i].id);
+    c->peer->reads_work_until = c->node->now + TICKS(PROBE_MS);
     return 0;
 }
 
@@ -105,8 +77,11 @@ static void probe_done(struct store_job *j)
 {
     struct probe *p = container_of(j, struct probe, job);
     struct node *n = p->node;
-    const struct read_hang *h = n->read_hang;
+    struct read_hang *h = n->read_hang;
     const struct msg_reads_work m = {p->gid};
+    const uint64_t took_us = (n->env.mono_ns(n->env.ctx) - p->began_ns) / 1000 + 1;
+    h->probe_us = p->err == 0 ? took_us : 0;
+    h->probe_again = n->now + TICKS(PROBE_PAUSE * MIN(took_us / 1000, PROBE_MS));
     /* Another read may be on its way to counting as hung. */
     const uint64_t oldest = h->read != 0 || h->hangs ? MIN(h->since, p->began) : p->began;
     if (p->err == 0 && n->now - oldest <= TICKS(PROBE_MS) && !n->ending)
@@ -122,28 +97,61 @@ static bool is_probing(const struct read_hang *h, uint32_t gid)
     return false;
 }
 
-int serve_read_probe(struct conn *c, uint64_t id, struct bytes body)
+static void probe_begin(const struct group *g, uint64_t token)
 {
-    struct node *n = c->node;
-    struct msg_read_probe m;
-    if (dec_read_probe(body, &n->scratch, &m) < 0)
-        return MALFORMED;
-    const struct group *g = node_group(n, m.gid);
-    if (!g || group_is_paused(g) || group_is_damaged(g) || group_is_full(g) ||
-        is_probing(n->read_hang, m.gid))
-        return 0;
+    struct node *n = g->node;
+    if (group_is_paused(g) || group_is_damaged(g) || group_is_full(g) ||
+        is_probing(n->read_hang, g->gid))
+        return;
     struct probe *p = g_new(struct probe, 1);
     *p = (struct probe){
         .job = {.work = probe_work, .done = probe_done},
         .node = n,
-        .gid = m.gid,
+        .gid = g->gid,
         .dir = g_strdup(g->dir),
-        .token = c->token,
+        .token = token,
         .began = n->now,
+        .began_ns = n->env.mono_ns(n->env.ctx),
     };
     g_ptr_array_add(n->read_hang->probes, p);
     n->env.stores->submit_read(n->env.stores, &p->job, true);
+}
+
+int serve_read_probe(struct conn *c, uint64_t id, struct bytes body)
+{
+    struct msg_read_probe m;
+    if (dec_read_probe(body, &c->node->scratch, &m) < 0)
+        return MALFORMED;
+    const struct group *g = node_group(c->node, m.gid);
+    if (g)
+        probe_begin(g, c->token);
     return 0;
+}
+
+/* A store with little data would be read too quickly. NULL: none is open. */
+static const struct group *largest_group(const struct node *n)
+{
+    const struct group *largest = NULL;
+    uint64_t most = 0;
+    for (guint i = 0; i < n->groups->len; i++) {
+        const struct group *g = n->groups->pdata[i];
+        const uint64_t bytes = g->store ? g->store->ops->approximate_bytes(g->store) + 1 : 0;
+        largest = bytes > most ? g : largest;
+        most = MAX(most, bytes);
+    }
+    return largest;
+}
+
+uint64_t read_probe_us(struct node *n)
+{
+    const struct read_hang *h = n->read_hang;
+    const struct group *g = largest_group(n);
+    if (h->probes->len > 0)
+        return MAX(h->probe_us,
+                   (n->now - ((const struct probe *)h->probes->pdata[0])->began) * TICK_MS * 1000);
+    if (g && n->now >= h->probe_again)
+        probe_begin(g, 0);
+    return n->now < h->probe_again + TICKS(PROBE_MS) ? h->probe_us : 0;
 }
 
 /* --- the node --------------------------------------------------------------------------------- */
@@ -168,7 +176,8 @@ void read_hang_house(struct node *n)
     if (!hangs && h->hangs)
         node_log(n, LOG_INFO, "reads-resume: reads in %s are answered again", n->config.data_dir);
     h->hangs = hangs;
-    table_each(n, ask_voters);
+    if (hangs)
+        table_each(n, ask_voters);
 }
 
 void read_hang_init(struct node *n)

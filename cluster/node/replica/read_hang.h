@@ -7,10 +7,10 @@
  * second: a disk that times out one read after the other is not well. Meanwhile the node serves no reads as
  * a follower, does not seek to lead, and says so in its status.
  *
- *   a leader whose reads hang           each voter that has caught up
+ *   a leader whose reads hang           each voter
  *   READ_PROBE, every second         -> reads a little from its own disk
  *                                    <- READS_WORK, if that was quick and none of its reads hang
- *   hands over to that voter
+ *   hands over (member/fitness.h)
  *
  * Without an answer it leads on, because what is cached can still be served, and the others' disks may be
  * on the same storage. Nothing here touches a store, a log or a vote. On the node's thread.
@@ -27,6 +27,9 @@ void read_hang_finish(struct node *n);
 void read_hang_house(struct node *n);
 /* For how long reads have hung; 0: they do not. */
 uint64_t read_hang_ms(const struct node *n);
+/* What a probe of this node's disk takes; 0: not known yet. Repeated calls keep that up to date, with a twentieth of
+ * the disk's time at most. */
+uint64_t read_probe_us(struct node *n);
 
 int serve_read_probe(struct conn *c, uint64_t id, struct bytes body);
 int serve_reads_work(struct conn *c, uint64_t id, struct bytes body);

@@ -4,7 +4,7 @@
 #include "cluster/base/level.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/request.h"
-#include "cluster/node/member/drain.h"
+#include "cluster/node/member/fitness.h"
 #include "cluster/node/replica/damage.h"
 #include "cluster/node/replica/move_verify.h"
 #include "cluster/node/replica/rebuild.h"
@@ -19,17 +19,15 @@
 #define RETRY_MS    30000 /* before something is tried again that has failed */
 #define VERIFIED_MS 60000
 #define VERIFY_PART 10 /* of its time, at most, a damaged replica verifies its store */
-/* In election time-outs: between two attempts to hand over; after which a leader that is still heard
- * must have a majority without this replica. */
-#define HAND_OVER_AGAIN 4
-#define LEADER_LASTS    4
 /* After a read error in an opening: how long a refill waits, and the pause between attempts meanwhile. */
 #define AWAIT_DISK_MS  30000
 #define QUICK_RETRY_MS 5000
+/* After so many election time-outs, a leader that is still heard must have a majority without this replica. */
+#define LEADER_LASTS 4
 
 /* All times are ticks. */
 struct refill {
-    uint64_t ask_at, hand_over_at;
+    uint64_t ask_at;
     uint64_t calm_until; /* a replica that works does not halt before */
     uint64_t replay_at;  /* the log does not fill an empty store again before */
     uint64_t reopen_at;  /* one that has halted by itself tries its store again; 0: not set yet */
@@ -111,19 +109,10 @@ static bool awaits_disk(const struct group *g)
 
 /* --- leading ---------------------------------------------------------------------------------- */
 
-raft_id refill_sound_heir(const struct group *g)
+static bool has_sound_heir(const struct group *g)
 {
-    struct raft_progress_view view[RAFT_MEMBERS_MAX];
-    const struct raft_conf *conf = raft_get_conf(g->raft);
-    unsigned count = group_is_paused(g) ? 0 : raft_get_progress(g->raft, view, ARRAY_LEN(view));
-    raft_id heir = RAFT_NONE;
-    for (unsigned i = 0; i < count; i++) {
-        const raft_id id = view[i].id;
-        if (quorum_is_incoming(conf, id) && view[i].caught_up && !refill_is_asking(g, id) &&
-            (heir == RAFT_NONE || drain_has(g->node, heir)))
-            heir = id;
-    }
-    return heir;
+    const raft_id heir = fitness_better_successor(g);
+    return heir != RAFT_NONE && !refill_is_asking(g, heir);
 }
 
 /* Whether another voter could take over. A voter that needs a state transfer does not count,
@@ -139,17 +128,6 @@ bool refill_expects_heir(const struct group *g)
             return true;
     }
     return false;
-}
-
-static void hand_over(struct group *g)
-{
-    struct node *n = g->node;
-    raft_id to = n->now >= g->refill->hand_over_at ? refill_sound_heir(g) : RAFT_NONE;
-    if (to == RAFT_NONE || raft_transfer(g->raft, to) < 0)
-        return;
-    g->refill->hand_over_at = n->now + (uint64_t)HAND_OVER_AGAIN * n->config.election_ticks;
-    group_touch(g);
-    node_log(n, LOG_INFO, "hand-over gid=%u to=%u why=\"the state store is damaged\"", g->gid, to);
 }
 
 /* --- the sender ------------------------------------------------------------------------------- */
@@ -180,8 +158,8 @@ static bool may_choose(const struct group *g)
     if (!group_is_damaged(g) || g->starting || g->rebuild || g->refill->sender != RAFT_NONE ||
         !space_for_flush(g->node) || transfer_room_waits(g) || awaits_disk(g))
         return false;
-    return group_is_halted(g) || (!group_is_paused(g) && g->node->now >= g->refill->calm_until &&
-                                  refill_sound_heir(g) == RAFT_NONE);
+    return group_is_halted(g) ||
+           (!group_is_paused(g) && g->node->now >= g->refill->calm_until && !has_sound_heir(g));
 }
 
 static void choose(struct group *g, raft_id sender, bool verified)
@@ -417,10 +395,8 @@ void refill_tick(struct group *g)
     const bool has_own = g->store_unopened || !group_is_stateless(g);
     if (group_is_halted(g) && has_own && !g->rebuild && r->sender == RAFT_NONE)
         reopen_if_due(g);
-    if (!group_is_paused(g) && !g->starting) {
-        hand_over(g);
+    if (!group_is_paused(g) && !g->starting)
         verify_if_due(g);
-    }
     if (n->now >= r->ask_at)
         ask_all(g);
 }

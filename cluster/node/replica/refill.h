@@ -63,9 +63,6 @@ int serve_refill_offer(struct conn *c, uint64_t id, struct bytes body);
 
 /* --- any replica --- */
 
-/* A voter that has caught up and has not said that it is damaged; a drained one only if there is no
- * other. RAFT_NONE: there is none, or this replica does not lead. */
-raft_id refill_sound_heir(const struct group *g);
 /* Verifies the own store, unless that is under way. The result sets or clears `damaged`. */
 void refill_verify_own(struct group *g);
 bool refill_is_verifying(const struct group *g);

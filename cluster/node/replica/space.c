@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/replica/space.h"
-#include "cluster/node/member/drain.h"
 #include "cluster/node/replica/catchup.h"
 #include "cluster/node/replica/cold_read.h"
 #include "cluster/node/replica/group.h"
@@ -18,8 +17,6 @@
 #define SIDE_LEAVES_RESERVES 4
 /* What the log takes under load. */
 #define LOG_SEGMENTS 4
-/* A leader that has not given way for so long will not do so. */
-#define KEPT_LEAD_MS 5000
 /* What opening a store writes, unless it is very large. */
 #define OPENING_BYTES MIB(1)
 
@@ -147,21 +144,6 @@ static bool is_starved(const struct node *n)
     return n->log_full;
 }
 
-/* Another member may have room. Each replica gives way once, or members without room would pass the
- * leadership to and fro. Once another has kept it, this one gives way again if it is elected. */
-static void space_give_way(struct group *g)
-{
-    if (!group_is_leader(g) && g->node->now - g->leader_at >= TICKS(KEPT_LEAD_MS))
-        g->gave_way = false;
-    raft_id to = group_is_leader(g) ? drain_heir(g) : RAFT_NONE;
-    if (to == RAFT_NONE || g->gave_way)
-        return;
-    g->gave_way = raft_transfer(g->raft, to) == 0;
-    group_touch(g);
-    if (g->gave_way)
-        node_log(g->node, LOG_INFO, "hand-over gid=%u to=%u why=\"disk nearly full\"", g->gid, to);
-}
-
 void space_house(struct node *n)
 {
     /* What is not flushed takes no room yet. Without a flush, a disk just above the reserve would seem
@@ -187,10 +169,6 @@ void space_house(struct node *n)
         struct group *g = g_ptr_array_index(n->groups, i);
         if (g->store)
             upkeep_house(g, room_to_collect(n));
-        if (low)
-            space_give_way(g);
-        else
-            g->gave_way = false;
     }
     if (room)
         n->log_full = false;

@@ -3,8 +3,8 @@
  * space.h - a disk that fills up must cost service, never data.
  *
  * The log allocates one segment ahead (wal.h). If that fails, or less than the reserve is free (two
- * segments and one flush; with large stores 1 % of the disk), the leader hands over to another
- * member, which may have room. If it leads on, or leads again, it refuses transactions that could
+ * segments and one flush; with large stores 1 % of the disk), the leader hands over to a member
+ * with room (member/fitness.h). If it leads on, or leads again, it refuses transactions that could
  * grow the store (ERR_NO_SPACE). It still takes transactions that delete and write little, counts
  * and marks, sessions and reads: files are removed with them, and a client needs them to begin. The
  * same goes for parts of transactions over several groups. The groups are flushed, so that deleted

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/replica/transfer_policy.h"
-#include "cluster/node/member/drain.h"
+#include "cluster/node/member/fitness.h"
 #include "cluster/node/replica/pace.h"
 #include "cluster/node/replica/refill.h"
 #include "cluster/node/replica/table.h"
@@ -87,7 +87,7 @@ static bool can_lead(const struct group *g, raft_id id)
     struct followers f;
     followers_get(g, &f);
     const struct raft_progress_view *v = follower(&f, id);
-    return v && v->caught_up && !drain_has(g->node, id) && !refill_is_asking(g, id);
+    return v && v->caught_up && !fitness_has_better(g, id);
 }
 
 void transfer_return_leadership(struct group *g, raft_id to, raft_id other, uint64_t saved)
@@ -97,10 +97,7 @@ void transfer_return_leadership(struct group *g, raft_id to, raft_id other, uint
     const uint64_t cost = (uint64_t)n->config.election_ticks * pace_tick_bytes(n);
     if (saved < cost || n->now < g->return_again)
         return;
-    if (group_hands_over(g) || !can_lead(g, other) || raft_transfer(g->raft, other) < 0)
-        return;
-    g->return_again = n->now + TICKS(RETURN_AGAIN_MS);
-    group_touch(g);
-    node_log(n, LOG_INFO, "hand-over gid=%u to=%u why=\"n%u has part of its snapshot\"", g->gid,
-             other, to);
+    g_autofree char *why = g_strdup_printf("n%u has part of its snapshot", to);
+    if (!group_hands_over(g) && can_lead(g, other) && fitness_hand_over(g, other, why) == 0)
+        g->return_again = n->now + TICKS(RETURN_AGAIN_MS);
 }

@@ -16,8 +16,7 @@
 #define LOOK_TICKS      5
 #define SAVE_MS         5000 /* between two saves, and for one */
 #define RETRY_MS        1000
-#define HAND_OVER_MS    10000 /* between two attempts: each may hold up writes for a moment */
-#define PIECE_SECONDS   2     /* that a piece takes at the rate, if all groups here are reading */
+#define PIECE_SECONDS   2 /* that a piece takes at the rate, if all groups here are reading */
 #define PIECE_BYTES_MAX MIB(64)
 
 struct scrub {
@@ -30,7 +29,6 @@ struct scrub {
     struct msg_scrub_repair order;  /* to be logged once the save has succeeded; node 0: none */
     uint64_t pause_until;           /* tick; a change of the record ends the pause */
     uint64_t stuck_since;           /* tick; 0: the last piece went well */
-    uint64_t hand_over_at;          /* tick: not before */
     uint64_t patience;              /* ticks */
 
     raft_index piece;   /* the entry whose reports are collected; 0: none */
@@ -110,12 +108,6 @@ static bool members_are_there(struct scrub *s)
 
 /* --- repair ----------------------------------------------------------------------------------- */
 
-static bool is_damaged(const struct scrub_progress *p, raft_id id)
-{
-    const struct scrub_issue *i = scrub_progress_issue(p, id);
-    return i && scrub_issue_is_open(i);
-}
-
 /* Can the group do without this replica now, as it could without a failed node? */
 static bool may_repair(const struct group *g, raft_id id)
 {
@@ -146,22 +138,18 @@ static void order_repair(struct scrub *s)
         node_log(g->node, LOG_WARN, "scrub-repair gid=%u node=%u", g->gid, s->order.node);
 }
 
-/* A damaged leader serves what it has, and would fill others with it. */
-static void hand_over(struct scrub *s)
+/* For member/fitness.h: a damaged leader serves what it has, and would fill others with it. */
+static void list_damaged(struct group *g)
 {
-    struct group *g = s->group;
-    struct node *n = g->node;
-    const struct raft_conf *conf = raft_get_conf(g->raft);
-    for (unsigned i = 0; i < conf->n_voters && n->now >= s->hand_over_at; i++) {
-        raft_id to = conf->voters[i];
-        if (is_damaged(&s->progress, to) || !is_ready(g, to) || drain_has(n, to) ||
-            raft_transfer(g->raft, to) < 0)
-            continue;
-        node_log(n, LOG_INFO, "hand-over gid=%u to=%u: the scrub found this replica damaged",
-                 g->gid, to);
-        s->hand_over_at = n->now + TICKS(HAND_OVER_MS);
-        group_touch(g);
-    }
+    CLEANUP(arena_finish) struct arena a = {0};
+    struct msg_scrub_progress m;
+    const struct kv_record *r = scrub_group_record(g->node, g->gid);
+    g->n_scrub_damaged = 0;
+    if (!r || dec_scrub_progress(r->value, &a, &m) < 0)
+        return;
+    for (uint32_t i = 0; i < m.n_issues && g->n_scrub_damaged < ARRAY_LEN(g->scrub_damaged); i++)
+        if (m.issues[i].node != 0 && scrub_issue_is_open(&m.issues[i]))
+            g->scrub_damaged[g->n_scrub_damaged++] = m.issues[i].node;
 }
 
 /* --- the record ------------------------------------------------------------------------------- */
@@ -210,6 +198,7 @@ static bool load(struct scrub *s, const struct scrub_summary *all)
     if (index == s->base && s->progress.pass == all->state.pass)
         return true;
     scrub_progress_load(&s->progress, g->gid, all->state.pass, r);
+    list_damaged(g);
     s->base = index;
     s->loaded_at = n->now;
     s->pause_until = 0;
@@ -369,8 +358,6 @@ static void step(struct scrub *s)
     }
     list_members(s);
     bool due = choose_unit(s, &all);
-    if (!s->urgent && is_damaged(&s->progress, n->config.id))
-        hand_over(s);
     if (!due)
         conclude(s);
     else if (s->urgent || (s->dirty && n->now - s->loaded_at >= TICKS(SAVE_MS)))
@@ -474,15 +461,12 @@ static bool walk_distrusts(const struct group *g)
            open_issue(g, 0).damage == SCRUB_NO_MAJORITY;
 }
 
-/* A damaged replica does not ask for the leadership back (member/leader_spread.h). One that is
- * unreadable, and that the scrub will not repair, asks for a refill. */
+/* A replica that is unreadable, and that the scrub will not repair, asks for a refill. */
 static void walk_house(struct group *g)
 {
     struct node *n = g->node;
     const struct scrub_issue own = open_issue(g, n->config.id);
-    if (own.damage == SCRUB_INTACT)
-        return;
-    g->spread_at = MAX(g->spread_at, n->now + 2 * HOUSE_TICKS);
+    list_damaged(g);
     if (own.damage == SCRUB_UNREADABLE && own.outcome != SCRUB_PENDING)
         scrub_piece_report_damage(g);
 }

@@ -129,7 +129,6 @@ TEST(nobody_hands_a_group_to_a_drained_node)
     cluster_destroy(c);
 }
 
-/* Each replica gives way once: if it went by a drained node it could come back to the full one. */
 TEST(a_leader_whose_disk_fills_up_hands_over_to_a_node_that_is_not_drained)
 {
     struct cluster *c = spread();

@@ -2,7 +2,7 @@
 node_cluster = static_library('node_cluster', 'bank.c', 'cluster.c', 'mount.c', 'multi.c', 'operator.c', 'request.c', 'slow_disk.c',
   include_directories: root, implicit_include_directories: false,
   dependencies: [node_dep, store_mem_dep, kv_dep, t_dep])
-foreach name : ['balancer', 'bootstrap', 'pace', 'catchup', 'check', 'clocks', 'cold', 'controller', 'coordinate', 'damage', 'disk', 'drain', 'fence', 'formats', 'export', 'groups', 'heal', 'thrift_trial', 'leave', 'level', 'membership', 'met', 'moment', 'leader_move', 'leased_read', 'listen', 'loan', 'outbox', 'promise', 'throttle', 'lock_queue', 'read_hang', 'readiness', 'reads', 'recall', 'refill', 'replicate', 'replica_move', 'restart', 'scrub', 'serve', 'session', 'settings', 'single', 'snapshot', 'transfer_delta', 'transfer_room', 'space', 'leader_spread', 'import', 'turn', 'turn_pace', 'twophase', 'unopened', 'user_snapshots', 'wait', 'wire', 'write_queue']
+foreach name : ['balancer', 'bootstrap', 'pace', 'catchup', 'check', 'clocks', 'cold', 'controller', 'coordinate', 'damage', 'disk', 'drain', 'fence', 'fitness', 'formats', 'export', 'groups', 'heal', 'thrift_trial', 'leave', 'level', 'membership', 'met', 'moment', 'leader_move', 'leased_read', 'listen', 'loan', 'outbox', 'promise', 'throttle', 'lock_queue', 'read_hang', 'readiness', 'reads', 'recall', 'refill', 'replicate', 'replica_move', 'restart', 'scrub', 'serve', 'session', 'settings', 'single', 'snapshot', 'transfer_delta', 'transfer_room', 'space', 'leader_spread', 'import', 'turn', 'turn_pace', 'twophase', 'unopened', 'user_snapshots', 'wait', 'wire', 'write_queue']
   exe = executable('node_' + name, name + '.c',
     include_directories: root, implicit_include_directories: false,
     link_with: node_cluster,

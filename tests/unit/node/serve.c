@@ -457,6 +457,7 @@ TEST(a_garbage_body_ends_the_link_of_a_member_too)
     struct cluster *c = cluster_create(&(struct cluster_options){.n = 3});
     const unsigned types[] = {MSG_raft_batch, MSG_clock,         MSG_txn_ask,    MSG_level,
                               MSG_shard_stream, MSG_read_probe, MSG_reads_work,
+                              MSG_node_report, MSG_link_measure, MSG_link_sample, MSG_padding,
                               MSG_snap_need_parts, MSG_room_ask, MSG_room_reply,
                               MSG_shard_pull, MSG_group_command, MSG_snap_chunk, MSG_snap_ack,
                               MSG_snap_delta, MSG_snap_need,     MSG_refill_ask, MSG_refill_offer};

@@ -1,0 +1,279 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cluster/node/slow/slow_disk.h"
+#include "cluster/node/link/peer.h"
+#include "cluster/node/member/fitness.h"
+#include "cluster/node/part.h"
+#include "cluster/node/replica/read_hang.h"
+#include "cluster/node/slow/verdict.h"
+
+#define TICK_US         (TICK_MS * UINT64_C(1000))
+#define SLOW_LOG_US     50000
+#define SLOW_READ_US    15000   /* more than the seek of a hard disk */
+#define SMALL_BYTES     KIB(64) /* the time of a smaller write does not depend on its size */
+#define LOG_STRIKES     8
+#define READ_STRIKES    4
+#define ENDED_MIN       3 /* writes or reads meanwhile, so that one stall gives no verdict */
+#define IDLE_PERIODS    3 /* without a log write, after which its figures are dropped */
+#define PATIENCE_MAX_MS 10000
+
+struct period {
+    uint64_t log_us, log_bytes, log_writes;
+    uint64_t read_ticks, read_waits; /* ticks with a read under way; the sum of read_wait in them */
+    uint64_t reads_ended;
+};
+
+struct strikes {
+    unsigned count; /* bad periods less good ones */
+    uint64_t ended; /* writes or reads since it was 0 */
+};
+
+struct slow_disk {
+    struct period period;
+    uint64_t log_us, log_bytes, log_rate, sync_us, read_us; /* link/report.h */
+    uint64_t longest_ended_us;                              /* of recent log writes; it fades */
+    unsigned idle_periods;
+    bool wants_read_time;
+    uint64_t oldest_read, reads_ended; /* the stores', at the last tick */
+    uint64_t read_wait;                /* ticks for which reads have waited, and none has ended */
+    struct strikes log_strikes, read_strikes;
+};
+
+/* The figures of several nodes, in ascending order. */
+struct sorted {
+    uint64_t values[NODES_MAX];
+    unsigned n;
+};
+
+static void sorted_add(struct sorted *s, uint64_t value)
+{
+    unsigned at = s->n++;
+    for (; at > 0 && s->values[at - 1] > value; at--)
+        s->values[at] = s->values[at - 1];
+    s->values[at] = value;
+}
+
+/* The value that most of them do not exceed. */
+static uint64_t sorted_majority(const struct sorted *s)
+{
+    return s->values[s->n / 2];
+}
+
+/* True: this period gives the verdict. */
+static bool strike(struct strikes *s, bool is_bad, uint64_t ended, unsigned limit)
+{
+    if (is_bad)
+        s->count += s->count < limit;
+    else
+        s->count -= s->count > 0;
+    s->ended = s->count > 0 ? s->ended + ended : 0;
+    return s->count == limit && s->ended >= ENDED_MIN;
+}
+
+/* --- reads ------------------------------------------------------------------------------------ */
+
+static void watch_reads(struct slow_disk *d, struct store_maker *stores)
+{
+    if (!stores->reads_ended)
+        return;
+    const uint64_t oldest = stores->oldest_read(stores), ended = stores->reads_ended(stores);
+    const bool waits = oldest != 0 && d->oldest_read != 0 && ended == d->reads_ended;
+    d->read_wait = waits ? d->read_wait + 1 : 0;
+    d->period.read_ticks += oldest != 0;
+    d->period.read_waits += d->read_wait;
+    d->period.reads_ended += ended - d->reads_ended;
+    d->oldest_read = oldest;
+    d->reads_ended = ended;
+}
+
+/* 0: the disk had little to read. */
+static uint64_t read_time_us(const struct period *p)
+{
+    if (2 * p->read_ticks < NODE_REPORT_TICKS)
+        return 0;
+    const uint64_t mean = TICK_US * p->read_ticks / MAX(p->reads_ended, 1);
+    /* Reads may also end in bunches. On average, a tick then falls into the middle of a wait. */
+    return MAX(mean, 2 * TICK_US * p->read_waits / p->read_ticks);
+}
+
+static void judge_reads(struct node *n)
+{
+    struct slow_disk *d = n->slow_disk;
+    const uint64_t own = read_time_us(&d->period);
+    struct sorted others = {0};
+    unsigned linked = 0;
+    bool is_asked = false;
+    for (unsigned i = 0; i < n->n_peers; i++) {
+        const struct msg_node_report *r = report_fresh(n, n->peers[i]);
+        linked += peer_reports(n->peers[i]);
+        is_asked |= r->wants_read_time;
+        if (r->read_us > 0)
+            sorted_add(&others, r->read_us);
+    }
+    const uint64_t probe_us = is_asked ? read_probe_us(n) : 0;
+    d->read_us = probe_us > 0 ? MAX(probe_us, own) : 0;
+    /* Reads that wait behind log writes are left to the verdict on those. */
+    const bool is_long = own >= MAX(SLOW_READ_US, 2 * d->log_us);
+    d->wants_read_time = is_long;
+    if (d->period.read_ticks == 0 || (is_long && 2 * others.n <= linked))
+        return;
+    const bool is_bad = is_long && own >= SLOW_FACTOR * sorted_majority(&others);
+    if (strike(&d->read_strikes, is_bad, d->period.reads_ended, READ_STRIKES))
+        verdict_give(n, SLOW_READS, own, sorted_majority(&others));
+}
+
+/* --- the log ---------------------------------------------------------------------------------- */
+
+void slow_disk_count_write(struct node *n, uint64_t took_us, uint64_t bytes)
+{
+    struct slow_disk *d = n->slow_disk;
+    d->period.log_us += took_us;
+    d->period.log_bytes += bytes;
+    d->period.log_writes++;
+    d->longest_ended_us = MAX(d->longest_ended_us, took_us);
+    if (bytes < SMALL_BYTES)
+        d->sync_us = (3 * d->sync_us + took_us) / 4;
+}
+
+/* False: the log was idle in this period. */
+static bool average_log(struct node *n)
+{
+    struct slow_disk *d = n->slow_disk;
+    const struct period *p = &d->period;
+    d->log_rate = (3 * d->log_rate + p->log_bytes * HOUSE_TICKS / NODE_REPORT_TICKS) / 4;
+    if (p->log_writes > 0) {
+        d->log_us = MAX(p->log_us / p->log_writes, 1);
+        d->log_bytes = p->log_bytes / p->log_writes;
+        d->sync_us = MIN(d->sync_us, 2 * d->log_us); /* no small write may come to correct it */
+    } else if (node_log_ticks(n) < NODE_REPORT_TICKS) {
+        if (++d->idle_periods >= IDLE_PERIODS)
+            d->log_us = 0;
+        return false;
+    } else if (node_log_ticks(n) * TICK_US > d->log_us) {
+        d->log_us = node_log_ticks(n) * TICK_US;
+        d->log_bytes = n->submitted_bytes;
+    }
+    d->idle_periods = 0;
+    return true;
+}
+
+static bool receives_a_state(const struct node *n)
+{
+    for (guint i = 0; i < n->groups->len; i++)
+        if (((const struct group *)n->groups->pdata[i])->recv)
+            return true;
+    return false;
+}
+
+static void judge_log(struct node *n)
+{
+    struct slow_disk *d = n->slow_disk;
+    struct sorted others = {0};
+    for (unsigned i = 0; i < n->n_peers; i++) {
+        const struct msg_node_report *r = report_fresh(n, n->peers[i]);
+        const uint64_t bytes = MAX(r->log_bytes, SMALL_BYTES);
+        if (r->log_us > 0 && MAX(r->log_rate, SMALL_BYTES) >= d->log_rate / 2)
+            sorted_add(&others, r->log_us * MAX(d->log_bytes, bytes) / bytes);
+    }
+    const uint64_t read_us = read_time_us(&d->period), theirs = sorted_majority(&others);
+    const bool is_busy = (read_us > 0 && read_us < SLOW_LOG_US) || receives_a_state(n);
+    const bool is_bad = others.n > 0 && d->log_us >= MAX(SLOW_LOG_US, SLOW_FACTOR * theirs) &&
+                        (!is_busy || n->slow_parts >> SLOW_DISK & 1);
+    if (strike(&d->log_strikes, is_bad, d->period.log_writes, LOG_STRIKES))
+        verdict_give(n, SLOW_DISK, d->log_us, theirs);
+}
+
+/* --- groups ----------------------------------------------------------------------------------- */
+
+static uint64_t sync_us_of(const struct node *n, const struct peer *p)
+{
+    return report_latest(p)->m.sync_us;
+}
+
+static uint64_t longest_us_of(const struct node *n, const struct peer *p)
+{
+    return report_fresh(n, p)->longest_log_us;
+}
+
+/* The worst figure among the `count` best of the other voters that are linked. */
+static uint64_t among_voters(const struct group *g, unsigned count,
+                             uint64_t (*figure)(const struct node *n, const struct peer *p))
+{
+    const struct raft_conf *conf = raft_get_conf(g->raft);
+    struct sorted all = {0};
+    for (unsigned i = 0; i < conf->n_voters; i++) {
+        const struct peer *p = peer_find(g->node, conf->voters[i]);
+        if (p && p->link)
+            sorted_add(&all, figure(g->node, p));
+    }
+    count = MIN(count, all.n);
+    return count > 0 ? all.values[count - 1] : 0;
+}
+
+uint64_t slow_disk_sync_ns(const struct group *g)
+{
+    const uint64_t others = among_voters(g, raft_get_conf(g->raft)->n_voters / 2, sync_us_of);
+    return 1000 * MAX(g->node->slow_disk->sync_us, others);
+}
+
+static unsigned patience_ticks(uint64_t usual_us)
+{
+    return (unsigned)TICKS(MIN(SLOW_FACTOR * usual_us / 1000, PATIENCE_MAX_MS));
+}
+
+/* A successor would need a majority without this node. */
+static void advise_core(struct group *g)
+{
+    const unsigned majority = raft_get_conf(g->raft)->n_voters / 2 + 1;
+    const bool writes = g->node->log_busy || g->node->log_full;
+    raft_set_successor(g->raft, writes ? fitness_successor(g) : RAFT_NONE);
+    if (writes)
+        raft_set_disk_patience(g->raft, patience_ticks(among_voters(g, majority, longest_us_of)));
+}
+
+const struct replica_part slow_disk_part = {.tick = advise_core};
+
+/* --- the node --------------------------------------------------------------------------------- */
+
+void slow_disk_tick(struct node *n)
+{
+    struct slow_disk *d = n->slow_disk;
+    watch_reads(d, n->env.stores);
+    n->log_patience = patience_ticks(d->longest_ended_us);
+    if (n->now % NODE_REPORT_TICKS != 0)
+        return;
+    if (average_log(n))
+        judge_log(n);
+    judge_reads(n);
+    if (node_log_ticks(n) < NODE_REPORT_TICKS) /* a long write is compared with those before it */
+        d->longest_ended_us = d->longest_ended_us * 3 / 4;
+    d->period = (struct period){0};
+}
+
+static uint32_t narrow(uint64_t value)
+{
+    return (uint32_t)MIN(value, UINT32_MAX);
+}
+
+struct msg_node_report slow_disk_figures(const struct node *n)
+{
+    const struct slow_disk *d = n->slow_disk;
+    return (struct msg_node_report){
+        .log_us = narrow(d->log_us),
+        .log_bytes = narrow(d->log_bytes),
+        .log_rate = d->log_rate,
+        .longest_log_us = narrow(MAX(d->longest_ended_us, node_log_ticks(n) * TICK_US)),
+        .sync_us = narrow(d->sync_us),
+        .read_us = narrow(d->read_us),
+        .wants_read_time = d->wants_read_time,
+    };
+}
+
+void slow_disk_init(struct node *n)
+{
+    n->slow_disk = g_new0(struct slow_disk, 1);
+}
+
+void slow_disk_finish(struct node *n)
+{
+    g_free(TAKE(n->slow_disk));
+}

@@ -1,0 +1,170 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* One ranking decides who leads (member/fitness.h). tests/sim/slow_parts.c tests how a node is found slow. */
+#include "cluster/node/member/fitness.h"
+#include "cluster/node/slow/verdict.h"
+#include "tests/unit/node/refill_scene.h"
+
+static void slow_down(struct scene *s, unsigned id, enum slow_part part)
+{
+    verdict_give(s->c->nodes[id - 1].node, part, 400, 1);
+    cluster_run(s->c, 2);
+}
+
+static void set_clock_back(struct scene *s, unsigned id)
+{
+    s->c->nodes[id - 1].set_back = TICKS(60000);
+    EVENTUALLY(s->c, fitness_rank(replica(s, s->leader), id) & UNFIT_CLOCK);
+}
+
+static void fill_disk(struct scene *s, unsigned id)
+{
+    cluster_fill_disk(s->c, id, true);
+    cluster_run(s->c, 2 * HOUSE_TICKS);
+}
+
+static void drain(struct scene *s, unsigned id)
+{
+    DONE(change(s->c, MEMBER_DRAIN, id, ""));
+}
+
+static raft_term term_of(struct scene *s)
+{
+    return cluster_status(s->c, s->leader).term;
+}
+
+static void ends_with(struct scene *s, unsigned leader, raft_term term)
+{
+    cluster_run(s->c, A_WHILE);
+    assert_int_equal(cluster_leader(s->c), leader);
+    assert_int_equal(term_of(s), term);
+    cluster_destroy(s->c);
+}
+
+TEST(a_slow_leader_hands_over_to_the_voter_that_is_not_slow)
+{
+    struct scene *s = three();
+    const raft_term term = term_of(s);
+    slow_down(s, s->a, SLOW_DISK);
+    slow_down(s, s->leader, SLOW_DISK);
+    ends_with(s, s->b, term + 1);
+}
+
+TEST(a_slow_leader_stays_beside_a_wrong_clock_and_a_drained_node)
+{
+    struct scene *s = three();
+    const raft_term term = term_of(s);
+    set_clock_back(s, s->a);
+    drain(s, s->b);
+    slow_down(s, s->leader, SLOW_DISK);
+    ends_with(s, s->leader, term);
+}
+
+TEST(a_drained_leader_prefers_a_wrong_clock_to_a_full_disk)
+{
+    struct scene *s = three();
+    const raft_term term = term_of(s);
+    fill_disk(s, s->a);
+    set_clock_back(s, s->b);
+    drain(s, s->leader);
+    ends_with(s, s->b, term + 1);
+}
+
+TEST(among_full_disks_the_leader_stays)
+{
+    struct scene *s = three();
+    const raft_term term = term_of(s);
+    fill_disk(s, s->a);
+    fill_disk(s, s->b);
+    fill_disk(s, s->leader);
+    ends_with(s, s->leader, term);
+}
+
+TEST(among_full_disks_a_drained_leader_still_hands_over)
+{
+    struct scene *s = three();
+    const raft_term term = term_of(s);
+    slow_down(s, s->a, SLOW_DISK);
+    fill_disk(s, s->a);
+    fill_disk(s, s->b);
+    fill_disk(s, s->leader);
+    drain(s, s->leader);
+    ends_with(s, s->b, term + 1);
+}
+
+TEST(among_full_disks_of_an_older_release_each_leader_gives_way_once)
+{
+    struct cluster_options o = options(3);
+    o.level_max = LEVEL_9;
+    struct scene *s = scene_of(o);
+    const raft_term term = term_of(s);
+    for (unsigned id = 1; id <= 3; id++)
+        cluster_fill_disk(s->c, id, true);
+    cluster_run(s->c, 4 * A_WHILE);
+    assert_in_range(term_of(s), term + 1, term + 3);
+    cluster_destroy(s->c);
+}
+
+/* All nodes of these tests are on one machine. */
+TEST(nodes_of_one_machine_share_a_slow_link)
+{
+    struct scene *s = three();
+    slow_down(s, s->a, SLOW_LINK);
+    cluster_run(s->c, 2);
+    assert_int_equal(fitness_rank(replica(s, s->leader), s->b), UNFIT_SLOW);
+    cluster_destroy(s->c);
+}
+
+TEST(a_leader_with_a_hung_log_hands_over_to_the_fitter_voter)
+{
+    struct scene *s = three();
+    const unsigned slow = MIN(s->a, s->b), fit = MAX(s->a, s->b);
+    const raft_term term = term_of(s);
+    slow_down(s, slow, SLOW_DISK);
+    cluster_hold_syncs(s->c, s->leader, true);
+    write_keys(s, 1);
+    EVENTUALLY(s->c, cluster_leader(s->c) == fit);
+    cluster_hold_syncs(s->c, s->leader, false);
+    ends_with(s, fit, term + 1);
+}
+
+TEST(a_leadership_is_not_moved_to_a_slow_node)
+{
+    struct scene *s = three();
+    const struct msg_leader_move m = {.node = s->a};
+    slow_down(s, s->a, SLOW_DISK);
+    struct test_client *k = client_at_leader(s->c, ROLE_ADMIN);
+    REFUSED(status_of(s->c, client_wait(k, CLIENT_ASK(k, leader_move, &m))), ERR_DENIED,
+            "has a slow disk or link");
+    cluster_destroy(s->c);
+}
+
+TEST(a_follower_that_is_drained_or_has_a_slow_disk_sends_readers_to_the_leader)
+{
+    struct scene *s = three();
+    slow_down(s, s->a, SLOW_READS);
+    drain(s, s->b);
+    cluster_run(s->c, HOUSE_TICKS);
+    assert_int_equal(get_at(s, s->a, "k1"), ERR_NOT_LEADER);
+    assert_int_equal(get_at(s, s->b, "k1"), ERR_NOT_LEADER);
+    cluster_destroy(s->c);
+}
+
+/* The mounts of its machine would have to use the same link. */
+TEST(a_follower_with_a_slow_link_serves_reads)
+{
+    struct scene *s = three();
+    slow_down(s, s->a, SLOW_LINK);
+    assert_int_equal(get_at(s, s->a, "k1"), 0);
+    cluster_destroy(s->c);
+}
+
+T_MAIN(T(a_slow_leader_hands_over_to_the_voter_that_is_not_slow),
+       T(a_slow_leader_stays_beside_a_wrong_clock_and_a_drained_node),
+       T(a_drained_leader_prefers_a_wrong_clock_to_a_full_disk),
+       T(among_full_disks_the_leader_stays), T(among_full_disks_a_drained_leader_still_hands_over),
+       T(among_full_disks_of_an_older_release_each_leader_gives_way_once),
+       T(nodes_of_one_machine_share_a_slow_link),
+       T(a_leader_with_a_hung_log_hands_over_to_the_fitter_voter),
+       T(a_leadership_is_not_moved_to_a_slow_node),
+       T(a_follower_that_is_drained_or_has_a_slow_disk_sends_readers_to_the_leader),
+       T(a_follower_with_a_slow_link_serves_reads))
