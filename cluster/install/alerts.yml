@@ -152,6 +152,14 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} is full"
           description: The node refuses writes. Remove files, or enlarge the disk.
+      # A node is judged only under load, so the verdict may come and go.
+      - alert: RaftfsSlowPart
+        expr: avg_over_time(raftfs_slow_part[30m]) > 0.25
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is much slower than the other nodes: {{ $labels.part }}"
+          description: Other nodes lead in its place. raftfsctl health has the figures, and says what to check.
       - alert: RaftfsClockOff
         expr: raftfs_clock_offset_seconds != 0
         for: 10m

@@ -5,6 +5,7 @@
 #include <string.h>
 #include "cluster/base/buf.h"
 #include "cluster/base/clock.h"
+#include "cluster/base/proto/slow_part.h"
 #include "cluster/raftfsd/metrics_detours.h"
 #include "cluster/raftfsd/metrics_readiness.h"
 #include "cluster/survey/status_groups.h"
@@ -218,6 +219,11 @@ static void write_counters(const struct msg_node_status_reply *s, struct exposit
                   (double)status_counter(s, "clock_behind_ms", 0)) /
                      1e3,
                  NULL);
+    expose(e, "raftfs_slow_part", GAUGE,
+           "1 if this part is much worse than those of most other nodes.");
+    for (enum slow_part part = 0; part < SLOW_PARTS; part++)
+        expose_value(e, status_counter(s, slow_part_name(part), 0) > 0, "part",
+                     slow_part_name(part), NULL);
     expose(e, "raftfs_delegation_wait_seconds", GAUGE,
            "Age of the oldest recall that a request or a shard move waits for; 0 if none.");
     expose_value(e, (double)status_counter(s, "delegation_wait_ms", 0) / 1e3, NULL);

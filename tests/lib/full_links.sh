@@ -90,5 +90,5 @@ beside_writer() {
     [ "$new_leaders" -gt 0 ] || [ $percent -le 150 ] || fail "$what: too much was sent"
     [ "${RAFTFS_TIER:-}" = long ] || return 0
     [ "$new_leaders" -le $planned ] || fail "$what: an election without a fault"
-    ! grep -E '^(detour|no-link|cut-off|slow-disk|disk-hung):' findings || fail "$what: health blames a link or a disk"
+    ! grep -E '^(detour|no-link|cut-off|slow-disk|slow-link|disk-hung):' findings || fail "$what: health blames a link or a disk"
 }

@@ -336,7 +336,7 @@ nodes_start() {
 # What to put before a command so that it runs where X (n1 .., c) lives.
 ns_exec() { [ -z "$namespaces" ] || echo "ip netns exec $net_tag.$1"; }
 ctl() { $(ns_exec c) raftfsctl -c "$T/cluster/admin.conf" "$@"; }
-slow_disk_finding='^n[0-9]*: its disk takes .* for a log write'
+slow_disk_finding='^n[0-9]*: its disk takes .* ms for a '
 health() (
     report=$(ctl health)
     status=$?

@@ -18,16 +18,14 @@
 #include "cluster/survey/health/health_refused.h"
 #include "cluster/survey/health/health_scrub.h"
 #include "cluster/survey/health/health_settings.h"
+#include "cluster/survey/health/health_slow.h"
 #include "cluster/survey/health/health_zones.h"
 #include "cluster/survey/older_mounts.h"
 #include "cluster/survey/health/redundancy.h"
 #include "cluster/survey/snapshot_list.h"
 
 #define ROOM_PERCENT 10 /* of a disk, that should be left for data */
-#define SLOW_LOG_MS  100
 #define BACKLOG_MAX  MIB(32)
-/* A large write takes its time, above all while the stores write the same data. */
-#define SLOW_BYTES_PER_MS 2000
 
 const char *health_name(enum health how)
 {
@@ -174,11 +172,6 @@ static void judge_node(const struct health_view *v, const struct status_node *n,
             "n%u: its disk has not answered a read for %" PRIu64
             " s; check the disk of its data directory, and if that is broken, kill raftfsd",
             n->node, hang_s);
-    uint64_t log_ms = status_counter(n->reply, "log_sync_us", 0) / 1000;
-    if (log_ms >= SLOW_LOG_MS + status_counter(n->reply, "log_sync_bytes", 0) / SLOW_BYTES_PER_MS)
-        findings_add(ret, HEALTH_DEGRADED, "slow-disk", n->node,
-                     "n%u: its disk takes %" PRIu64 " ms for a log write; check the disk", n->node,
-                     log_ms);
 }
 
 /* --- all -------------------------------------------------------------------------------------- */
@@ -247,8 +240,9 @@ static void judge_all(const struct health_view *v, GArray *ret)
 {
     if (judge_revoked(v, ret) || health_refused_majority(v, ret))
         return;
-    /* This array has no clear function, because its elements move to `ret`. */
+    /* These arrays have no clear function, because their elements move to `ret`. */
     g_autoptr(GArray) first = g_array_new(FALSE, FALSE, sizeof(struct finding));
+    g_autoptr(GArray) slow = g_array_new(FALSE, FALSE, sizeof(struct finding));
     health_detours(v, first, ret);
     health_redundancy(v, first, ret);
     judge_bootstrap(v, first);
@@ -263,6 +257,7 @@ static void judge_all(const struct health_view *v, GArray *ret)
             judge_node(v, &v->nodes[i], first, ret);
             any_short |= disk_is_short(&v->nodes[i]);
         }
+    health_slow(v, slow, ret);
     health_pages(v->nodes, v->n, ret);
     health_snapshots(v, any_short, ret);
     health_certs(v, ret);
@@ -281,6 +276,7 @@ static void judge_all(const struct health_view *v, GArray *ret)
     for (guint i = 0; i < first->len; i++)
         g_array_index(first, struct finding, i).awaited = true;
     g_array_prepend_vals(ret, first->data, first->len);
+    g_array_prepend_vals(ret, slow->data, slow->len);
 }
 
 enum health findings_worst(const GArray *findings)

@@ -42,8 +42,8 @@ struct health_view {
     const struct balance_status *balance;      /* may be NULL */
 };
 
-/* Adds findings to `ret`. First come the nodes and replicas that do not count, then what follows for
- * the groups, then all others, the worst first. If none is worse than HEALTH_WELL, any one node may
+/* Adds findings to `ret`. First come slow parts, then the nodes and replicas that do not count, then what
+ * follows for the groups, then all others, the worst first. If none is worse than HEALTH_WELL, any one node may
  * fail now, unless it is the only one; and any one zone, if there are three or more. */
 void health_judge(const struct health_view *v, GArray *ret);
 GArray *findings_new(void); /* of struct finding; g_array_unref frees their texts */

@@ -155,7 +155,10 @@ TEST(a_slow_disk_is_named)
     struct play p;
     begin(&p);
     p.counters[2][3].value = 250000;
-    finds(&p, "degraded\nn3: its disk takes 250 ms for a log write; check the disk\n");
+    finds(
+        &p,
+        "well\nn3: its disk takes 250 ms for a log write, against 0.4 ms on other nodes; check the "
+        "disk of its data directory, and what else uses that disk\n");
 }
 
 TEST(a_disk_that_is_busy_with_large_writes_is_not_slow)
@@ -219,6 +222,41 @@ TEST(a_node_that_repairs_a_page_makes_the_cluster_degraded)
     p.counters[1][3] = (struct counter){bytes_str("values_damaged"), 1};
     finds(&p, "degraded\nn2: it is repairing 1 damaged block of file data from other replicas; "
               "check its disk\n");
+}
+
+TEST(slow_disks_without_a_faster_majority_make_the_cluster_degraded)
+{
+    struct play p;
+    begin(&p);
+    p.counters[1][3].value = p.counters[2][3].value = 250000;
+    finds(&p, "degraded\nn2: its disk takes 250 ms for a log write; check the disk\n"
+              "n3: its disk takes 250 ms for a log write; check the disk\n");
+}
+
+#define HAS_A_BAD_CABLE                                                                            \
+    ": its network link carries only 10 Mbit/s, against 80 Mbit/s or more between other nodes; "   \
+    "check its cable, network card and switch port. Meanwhile it lets other nodes lead\n"
+
+TEST(a_slow_link_is_a_notice_with_both_figures)
+{
+    struct play p;
+    begin(&p);
+    p.counters[1][2] = (struct counter){bytes_str("slow_link"), 1250000};
+    p.counters[1][3] = (struct counter){bytes_str("slow_link_others"), 10000000};
+    finds(&p, "well\nn2" HAS_A_BAD_CABLE);
+}
+
+TEST(the_slow_link_of_a_node_that_does_not_answer_is_known_from_the_others)
+{
+    struct play p;
+    begin(&p);
+    falls_silent(&p, 2);
+    p.counters[2][2] = (struct counter){bytes_str("n2_slow_link"), 1250000};
+    p.counters[2][3] = (struct counter){bytes_str("n2_slow_link_others"), 10000000};
+    finds(&p,
+          "degraded\nn2" HAS_A_BAD_CABLE "n2 does not answer (connection refused); start raftfsd "
+          "there, or if it is lost: raftfsctl node replace\n"
+          "group 0 stops if one more of its nodes fails\n");
 }
 
 TEST(a_disk_whose_reads_hang_is_named)
@@ -316,4 +354,8 @@ T_MAIN(T(a_refused_node_is_to_be_replaced),
        T(each_older_mount_is_named_once_with_the_way_to_upgrade_it),
        T(an_older_node_that_tells_less_is_well),
        T(a_node_that_repairs_a_page_makes_the_cluster_degraded),
-       T(a_disk_whose_reads_hang_is_named), T(lost_data_is_one_finding_for_all_nodes))
+       T(a_disk_whose_reads_hang_is_named),
+       T(slow_disks_without_a_faster_majority_make_the_cluster_degraded),
+       T(a_slow_link_is_a_notice_with_both_figures),
+       T(the_slow_link_of_a_node_that_does_not_answer_is_known_from_the_others),
+       T(lost_data_is_one_finding_for_all_nodes))
