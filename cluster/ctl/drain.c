@@ -174,7 +174,8 @@ static int await_others(struct drain *d)
             continue;
         if (safe)
             return ctl_error("node drain n%u: it is drained, but still leads groups whose other "
-                             "replicas lag (see raftfsctl status)",
+                             "replicas lag, are damaged or have full disks (see raftfsctl health); "
+                             "it hands over all the same when it is stopped",
                              d->node);
         return ctl_error(
             "node drain n%u: not finished within %u s: %s%s; run the same command to keep waiting",

@@ -33,7 +33,8 @@ inject() {
     if [ "$fault" = sync+death ]; then sleep $((WRITE_S / 2)) && node_kill 2 & fi
 }
 
-# n1 gets the first and the last of its groups, or none. Any other goes to the voter that has the fewest so far.
+# n1 gets the first and the last of its groups, or none. Any other goes where the nodes would move it in the middle of
+# the measurement, or else to the voter that has the fewest so far.
 place_leaders() {
     ctl status --json | jq -r --arg role "$role" '
         .groups[0].learner_ids as $learners |
@@ -41,6 +42,7 @@ place_leaders() {
         (map(select($role != "follower" and any(.voters[]; . == 1)) | .gid) | [first, last]) as $own |
         reduce .[] as $group ([]; . as $plan | . + [{gid: $group.gid, node: (
             if any($own[]; . == $group.gid) then 1
+            elif any($group.voters[]; . > 1 and . == $group.gid + 1) then $group.gid + 1
             else $group.voters - [1] | min_by(. as $node | $plan | map(select(.node == $node)) | length) end)}]) |
         .[] | "\(.gid) n\(.node)"' >leaders || return
     while read -r gid node; do wait_for 5 ctl leader move -g "$gid" "$node" || return; done <leaders

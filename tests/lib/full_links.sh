@@ -45,7 +45,7 @@ start_load() {
         load="$load $!"
     done
     while [ ! -e stop ]; do
-        ctl health --json | jq -r '.findings[] | select(.health != "well") | "\(.kind): \(.text)"'
+        ctl health --json | jq -r '.findings[] | select(.health != "well" or (.kind | startswith("slow-"))) | "\(.kind): \(.text)"'
         sleep 1
     done >findings &
     load="$load $!"

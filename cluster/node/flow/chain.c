@@ -210,7 +210,9 @@ static void chain_pause(struct group *g, const char *why)
     struct chain *c = g->chain;
     struct node *n = g->node;
     node_log(n, LOG_INFO, "unchain gid=%u middle=%u why=\"%s\"", g->gid, c->middle, why);
-    if (n->now > c->paused_until + TICKS(RATE_HOLDS_MS))
+    /* A slow follower explains the failures, and as the last one it cannot hold up a commit. */
+    if (n->now > c->paused_until + TICKS(RATE_HOLDS_MS) || is_slow(&c->followers[0]) ||
+        is_slow(&c->followers[1]))
         c->pauses = 0;
     c->paused_until = n->now + (TICKS(PAUSE_MS) << MIN(c->pauses, DOUBLINGS_MAX));
     c->pauses++;

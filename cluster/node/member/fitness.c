@@ -31,12 +31,9 @@ unsigned fitness_to_report(const struct node *n)
     return own_reasons(n) | (node_log_overdue(n) ? UNFIT_HUNG : 0);
 }
 
-/* If our reads hang, the other's disk may be on the same storage, and just idle. */
 static unsigned peer_reasons(const struct node *n, const struct peer *p)
 {
-    const bool may_hang = read_hang_ms(n) > 0 && n->now >= p->reads_work_until;
-    return report_latest(p)->m.unfit | (clocks_may_be_off(n, p) ? UNFIT_CLOCK : 0) |
-           (may_hang ? UNFIT_HUNG : 0);
+    return report_latest(p)->m.unfit | (clocks_may_be_off(n, p) ? UNFIT_CLOCK : 0);
 }
 
 unsigned fitness_rank(const struct group *g, raft_id id)
@@ -77,6 +74,7 @@ struct candidate {
     raft_id id;
     bool is_current;
     unsigned rank;
+    bool reports;
     raft_index match;
 };
 
@@ -84,7 +82,18 @@ static bool precedes(const struct candidate *a, const struct candidate *b)
 {
     if (a->is_current != b->is_current)
         return a->is_current;
-    return a->rank != b->rank ? a->rank < b->rank : a->match > b->match;
+    if (a->rank != b->rank)
+        return a->rank < b->rank;
+    return a->reports != b->reports ? a->reports : a->match > b->match;
+}
+
+/* The reasons that a successor may have without saying so. If our reads hang, its disk may be on the same
+ * storage, and just idle. An older release does not say whether it has room, so it is tried only once. */
+static unsigned doubts(const struct group *g, const struct peer *p)
+{
+    const bool may_hang = read_hang_ms(g->node) > 0 && (!p || g->node->now >= p->reads_work_until);
+    return (may_hang ? UNFIT_HUNG : 0) |
+           (g->succession.gave_way && !peer_reports(p) ? UNFIT_FULL : 0);
 }
 
 static struct candidate best_candidate(const struct group *g)
@@ -103,10 +112,8 @@ static struct candidate best_candidate(const struct group *g)
         /* Behind a leader's slow link, no follower is ever `caught_up`. */
         const bool is_current =
             p && p->link && v->match > 0 && (v->caught_up || v->match >= s.commit);
-        struct candidate c = {v->id, is_current, fitness_rank(g, v->id), v->match};
-        /* An older release does not say whether it has room, so it is tried only once. */
-        if (g->succession.gave_way && !peer_reports(p))
-            c.rank |= UNFIT_FULL;
+        struct candidate c = {v->id, is_current, fitness_rank(g, v->id) | doubts(g, p),
+                              peer_reports(p), v->match};
         if (precedes(&c, &best))
             best = c;
     }
@@ -187,7 +194,7 @@ static void give_way(struct group *g)
     s->again_at =
         n->now + (UINT64_C(2) * n->config.election_ticks << MIN(s->attempts, DOUBLINGS_MAX));
     s->attempts++;
-    s->gave_way = rank & UNFIT_FULL;
+    s->gave_way |= !c.reports && ((rank & UNFIT_FULL) || rank == UNFIT_SLOW);
 }
 
 void fitness_tick(struct node *n)

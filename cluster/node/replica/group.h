@@ -90,7 +90,7 @@ struct succession {
     uint64_t again_at;   /* tick */
     uint64_t hold_until; /* tick up to which it waits for the successor to reach `goal`; 0: it does not */
     raft_index goal;
-    bool gave_way; /* it has tried since its disk is nearly full */
+    bool gave_way; /* to an older release, because this node is full or slow */
 };
 
 struct group {

@@ -10,11 +10,13 @@
 #define SLOW_LOG_US     50000
 #define SLOW_READ_US    15000   /* more than the seek of a hard disk */
 #define SMALL_BYTES     KIB(64) /* the time of a smaller write does not depend on its size */
+#define PROBE_READS     2       /* large ones, in a probe */
 #define LOG_STRIKES     8
 #define READ_STRIKES    4
 #define ENDED_MIN       3 /* writes or reads meanwhile, so that one stall gives no verdict */
 #define IDLE_PERIODS    3 /* without a log write, after which its figures are dropped */
 #define PATIENCE_MAX_MS 10000
+#define HUNG_MS         3000 /* for the status, however slow the writes before were */
 
 struct period {
     uint64_t log_us, log_bytes, log_writes;
@@ -110,7 +112,7 @@ static void judge_reads(struct node *n)
             sorted_add(&others, r->read_us);
     }
     const uint64_t probe_us = is_asked ? read_probe_us(n) : 0;
-    d->read_us = probe_us > 0 ? MAX(probe_us, own) : 0;
+    d->read_us = probe_us > 0 ? MAX(probe_us / PROBE_READS + 1, own) : 0;
     /* Reads that wait behind log writes are left to the verdict on those. */
     const bool is_long = own >= MAX(SLOW_READ_US, 2 * d->log_us);
     d->wants_read_time = is_long;
@@ -156,12 +158,12 @@ static bool average_log(struct node *n)
     return true;
 }
 
-static bool receives_a_state(const struct node *n)
+static bool transfers_a_state(const struct node *n)
 {
     for (guint i = 0; i < n->groups->len; i++)
         if (((const struct group *)n->groups->pdata[i])->recv)
             return true;
-    return false;
+    return n->n_sends > 0;
 }
 
 static void judge_log(struct node *n)
@@ -175,7 +177,7 @@ static void judge_log(struct node *n)
             sorted_add(&others, r->log_us * MAX(d->log_bytes, bytes) / bytes);
     }
     const uint64_t read_us = read_time_us(&d->period), theirs = sorted_majority(&others);
-    const bool is_busy = (read_us > 0 && read_us < SLOW_LOG_US) || receives_a_state(n);
+    const bool is_busy = (read_us > 0 && read_us < SLOW_LOG_US) || transfers_a_state(n);
     const bool is_bad = others.n > 0 && d->log_us >= MAX(SLOW_LOG_US, SLOW_FACTOR * theirs) &&
                         (!is_busy || n->slow_parts >> SLOW_DISK & 1);
     if (strike(&d->log_strikes, is_bad, d->period.log_writes, LOG_STRIKES))
@@ -238,7 +240,7 @@ void slow_disk_tick(struct node *n)
 {
     struct slow_disk *d = n->slow_disk;
     watch_reads(d, n->env.stores);
-    n->log_patience = patience_ticks(d->longest_ended_us);
+    n->log_patience = MIN(patience_ticks(d->longest_ended_us), (unsigned)TICKS(HUNG_MS));
     if (n->now % NODE_REPORT_TICKS != 0)
         return;
     if (average_log(n))

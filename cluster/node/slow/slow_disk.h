@@ -6,7 +6,8 @@
  * verdict. A disk that is only busy must not get it, since the load would follow the leaders to the next one.
  *
  * Log writes are bad if they take 50 ms, and SLOW_FACTOR times as long as most other nodes would take for their
- * size. Only nodes count that log at least half as much. They are good while the disk serves many reads.
+ * size. Only nodes count that log at least half as much. They are good while the disk serves many reads or a
+ * state transfer.
  *
  * Reads are timed from the end of one to the end of the next, which leaves out their queue. They are bad if that
  * takes 15 ms, and SLOW_FACTOR times as long as a probe of most other nodes' disks.

@@ -6,10 +6,12 @@
 #include "cluster/node/slow/sampler.h"
 #include "cluster/node/slow/verdict.h"
 
-#define WITNESSES_MAX 4
-#define LOOK_TICKS    TICKS(200)
-#define ANSWER_MS     2000 /* for requests and samples to cross a bad link */
-#define RETEST_MS     30000
+#define WITNESSES_MAX    4
+#define NEAREST          0 /* the index of that witness */
+#define LOOK_TICKS       TICKS(200)
+#define ANSWER_MS        2000 /* for requests and samples to cross a bad link */
+#define RETEST_MS        30000
+#define CLIENT_RETEST_MS 300000
 
 #define RATE_TEST_MS 300
 #define RETRIES_MAX  2 /* of tests without a clear result, within RETEST_MS */
@@ -47,6 +49,7 @@ enum symptom { TO_NODE, FROM_NODE, TO_CLIENT, SYMPTOMS };
 /* What tests have found lately, so that padding is rarely needed. Rates are in bytes a second; 0: not known. */
 struct findings {
     uint64_t until;            /* tick */
+    uint64_t client_until;     /* the same for tested[TO_CLIENT] */
     uint64_t capacity;         /* of a sound link: only a fraction of it is suspicious */
     uint64_t tested[SYMPTOMS]; /* this machine's rate before the last test with padding */
     unsigned retries;
@@ -79,10 +82,25 @@ static bool can_witness(struct node *n, const struct test *t, const struct peer 
     return true;
 }
 
+static void add_nearest_witness(struct node *n, struct test *t)
+{
+    uint64_t least_us = UINT64_MAX;
+    for (unsigned i = 0; i < n->n_peers; i++) {
+        const struct peer *p = n->peers[i];
+        const uint64_t us = can_witness(n, t, p) ? conn_backlog(p->link).round_trip_us : UINT64_MAX;
+        if (us < least_us) {
+            least_us = us;
+            t->witnesses[NEAREST] = p->id;
+        }
+    }
+    t->n_witnesses = least_us < UINT64_MAX;
+}
+
 /* False: there are too few witnesses. */
 static bool test_begin(struct node *n, struct test *t, unsigned ms, bool is_second)
 {
     *t = (struct test){.ms = ms, .is_second = is_second};
+    add_nearest_witness(n, t);
     for (unsigned i = 0; i < n->n_peers && t->n_witnesses < WITNESSES_MAX; i++) {
         const struct peer *p = n->peers[n->slow_link->turn++ % n->n_peers];
         if (can_witness(n, t, p))
@@ -206,6 +224,19 @@ static void note_findings(struct slow_link *s, const struct rates *r)
         f->capacity = MAX(r->others.rate, r->own);
 }
 
+/* A client behind a slow link is common, and may read for hours. */
+static void expire_findings(const struct node *n, struct findings *f)
+{
+    if (n->now < f->until)
+        return;
+    const bool keeps = n->now < f->client_until;
+    *f = (struct findings){
+        .until = n->now + TICKS(RETEST_MS),
+        .client_until = keeps ? f->client_until : n->now + TICKS(CLIENT_RETEST_MS),
+        .tested[TO_CLIENT] = keeps ? f->tested[TO_CLIENT] : 0,
+    };
+}
+
 static bool may_pad(const struct slow_link *s, uint64_t own)
 {
     const uint64_t capacity = s->findings.capacity, tested = s->findings.tested[s->symptom];
@@ -222,9 +253,9 @@ static void judge_rate(struct node *n, struct net_traffic machine)
              "link-test symptom=%u padded=%d own=%" PRIu64 " others=%" PRIu64 " full=%u/%u",
              s->symptom, s->padded_for > 0, r.own, r.others.rate, r.n_full, t->n_witnesses);
     const bool was_held_up = s->symptom == TO_CLIENT ? s->has[TO_CLIENT] : r.n_full > 0;
-    if (n->now >= s->findings.until)
-        s->findings = (struct findings){.until = n->now + TICKS(RETEST_MS)};
-    if (r.others_are_faster && t->is_second && 2 * r.n_full > t->n_witnesses) {
+    expire_findings(n, &s->findings);
+    if (r.others_are_faster && t->is_second && 2 * r.n_full > t->n_witnesses &&
+        t->samples[path_of(s->symptom)][NEAREST].was_full) {
         verdict_give(n, SLOW_LINK, r.own, r.others.rate);
         t->next_at = n->now + TICKS(RETEST_MS / 2);
     } else if (r.others_are_faster && !t->is_second && was_held_up) {
@@ -268,7 +299,7 @@ static bool was_busy(const struct test *t, enum path path, uint64_t rate)
     return rate >= BUSY_RATE;
 }
 
-/* The mean loss of the bad links to witnesses; 0 unless most are bad. */
+/* The mean loss of the bad links to witnesses; 0 unless most are bad, and the nearest. */
 static uint64_t own_loss(const struct test *t, struct net_traffic rates, bool others_are_as_busy)
 {
     const bool sends = was_busy(t, OUTWARD, rates.sent),
@@ -283,6 +314,8 @@ static uint64_t own_loss(const struct test *t, struct net_traffic rates, bool ot
         if (loss >= LOSS_MIN) {
             sum += loss;
             n_bad++;
+        } else if (i == NEAREST) {
+            return 0;
         }
     }
     return 2 * n_bad > t->n_witnesses ? sum / n_bad : 0;
@@ -329,7 +362,7 @@ static void judge_loss(struct node *n, struct net_traffic machine)
     if (expected <= SLOW_FACTOR * others.lost)
         return;
     if (!t->is_second && certain == 0) {
-        begin_loss_test(n, LOSS_TEST_MS, 2 * machine.sent, true);
+        begin_loss_test(n, LOSS_TEST_MS, machine.sent, true);
     } else if (!t->is_second) {
         begin_loss_test(n, EXPECTED_MIN * 1000 * TICK_MS / own, 0, true);
     } else if (expected >= EXPECTED_MIN) {

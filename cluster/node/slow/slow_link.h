@@ -7,7 +7,8 @@
  * links to them and those between them sampled at the same time (sampler.h). Rates from earlier times would
  * condemn every node of a network that has just become slow.
  *
- * Two tests in a row must agree.
+ * Two tests in a row must agree. The link to the nearest machine must be among the bad ones, or a thin line between
+ * two sites would condemn every node.
  *
  * Slow: the links to most witnesses were full, while one between witnesses carried
  * SLOW_FACTOR times as much as this whole machine. So clients and other programs can only speak for a node.

@@ -71,7 +71,7 @@ static void judge_log(const struct health_view *v, const struct status_node *n, 
         faster++;
         verdict.others = MAX(verdict.others, log_us_of(other));
     }
-    if (2 * faster > v->n)
+    if (faster > 0)
         add_notice(notices, n->node, &verdict, "");
     else
         findings_add(rest, HEALTH_DEGRADED, "slow-disk", n->node,

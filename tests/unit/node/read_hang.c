@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A leader whose reads hang hands over to a voter whose reads work. */
 #include "cluster/node/replica/read_hang.h"
+#include "cluster/node/member/fitness.h"
 #include "tests/unit/node/refill_scene.h"
 
 #define NOTICED (TICKS(READ_HANG_MS) + 3 * HOUSE_TICKS)
@@ -108,6 +109,18 @@ TEST(a_disk_that_times_out_each_read_never_looks_well)
     cluster_destroy(s->c);
 }
 
+TEST(a_follower_whose_reads_hang_lets_the_others_campaign_first)
+{
+    struct scene *s = three();
+    stores_of(s, s->a)->oldest_read = always_the_same;
+    cluster_run(s->c, NOTICED);
+    assert_true(fitness_has_better(replica(s, s->a), s->a));
+    cluster_kill(s->c, s->leader);
+    EVENTUALLY(s->c, cluster_leader(s->c) != 0);
+    assert_int_equal(cluster_leader(s->c), s->b);
+    cluster_destroy(s->c);
+}
+
 TEST(a_follower_whose_reads_hang_sends_readers_to_the_leader)
 {
     struct scene *s = three();
@@ -122,4 +135,5 @@ T_MAIN(T(a_leader_whose_reads_hang_hands_over_to_the_voter_whose_reads_work),
        T(it_leads_on_among_older_nodes), T(a_busy_disk_causes_no_hand_over),
        T(the_status_tells_of_a_hang_as_long_as_it_lasts),
        T(a_disk_that_times_out_each_read_never_looks_well),
+       T(a_follower_whose_reads_hang_lets_the_others_campaign_first),
        T(a_follower_whose_reads_hang_sends_readers_to_the_leader))
