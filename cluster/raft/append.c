@@ -216,6 +216,7 @@ static struct progress *answering(struct raft *r, const struct raft_msg *m)
 static void acked(struct raft *r, struct progress *p, raft_index index)
 {
     progress_adapt(p, index, r->election_ticks / 2);
+    progress_adapt_to_disk(p, index, 3 * r->election_ticks);
     if (!progress_acked(p, index))
         return;
     if (p->state == PROGRESS_SNAPSHOT && p->match >= r->log.base)

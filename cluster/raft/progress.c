@@ -43,6 +43,7 @@ void progress_reset(struct progress *p, raft_index next)
     p->had_snapshot = false;
     p->repair_number = p->repair_goal = 0;
     p->window = WINDOW_BYTES_FIRST;
+    p->disk_window = INFLIGHT_BYTES_MAX;
     p->base_ticks = UINT_MAX;
     move(p, PROGRESS_PROBE, next);
 }
@@ -58,13 +59,19 @@ void progress_doubt(struct progress *p, raft_index next, bool suspect)
     p->repair_goal = goal;
 }
 
+static uint64_t bytes_on_link(const struct progress *p)
+{
+    return p->ring_bytes - p->arrived_bytes;
+}
+
 bool progress_may_send(const struct progress *p)
 {
     switch (p->state) {
     case PROGRESS_PROBE:
         return p->ring_n == 0 && !p->wait_heard;
     case PROGRESS_REPLICATE:
-        return p->ring_n < INFLIGHT_MSGS_MAX && p->ring_bytes < INFLIGHT_BYTES_MAX;
+        return p->ring_n - p->n_arrived < INFLIGHT_MSGS_MAX && p->ring_n < RING_MSGS_MAX &&
+               bytes_on_link(p) < INFLIGHT_BYTES_MAX && p->ring_bytes < RING_BYTES_MAX;
     case PROGRESS_SNAPSHOT:
         break;
     }
@@ -73,13 +80,13 @@ bool progress_may_send(const struct progress *p)
 
 bool progress_has_room(const struct progress *p, raft_index commit)
 {
-    return p->match >= commit || p->ring_bytes - p->arrived_bytes < p->window;
+    return p->match >= commit || (bytes_on_link(p) < p->window && p->ring_bytes < p->disk_window);
 }
 
 void progress_sent(struct progress *p, raft_index last, raft_term term, uint64_t bytes)
 {
     ASSERT(progress_may_send(p) && last >= p->next);
-    p->ring[(p->ring_head + p->ring_n) % INFLIGHT_MSGS_MAX] =
+    p->ring[(p->ring_head + p->ring_n) % RING_MSGS_MAX] =
         (struct inflight){last, bytes, p->ticks};
     p->sent_term = term;
     p->asked = false;
@@ -92,7 +99,7 @@ void progress_sent(struct progress *p, raft_index last, raft_term term, uint64_t
 
 raft_index progress_last_sent(const struct progress *p)
 {
-    return p->ring_n > 0 ? p->ring[(p->ring_head + p->ring_n - 1) % INFLIGHT_MSGS_MAX].last : 0;
+    return p->ring_n > 0 ? p->ring[(p->ring_head + p->ring_n - 1) % RING_MSGS_MAX].last : 0;
 }
 
 void progress_route(struct progress *p, raft_id via)
@@ -102,10 +109,10 @@ void progress_route(struct progress *p, raft_id via)
 
 void progress_adapt(struct progress *p, raft_index index, unsigned slow_ticks)
 {
-    const uint64_t on_link = p->ring_bytes - p->arrived_bytes;
+    const uint64_t on_link = bytes_on_link(p);
 
     for (; p->n_arrived < p->ring_n; p->n_arrived++) {
-        const struct inflight *a = &p->ring[(p->ring_head + p->n_arrived) % INFLIGHT_MSGS_MAX];
+        const struct inflight *a = &p->ring[(p->ring_head + p->n_arrived) % RING_MSGS_MAX];
         if (a->last > index)
             break;
         p->arrived_bytes += a->bytes;
@@ -120,6 +127,19 @@ void progress_adapt(struct progress *p, raft_index index, unsigned slow_ticks)
     }
 }
 
+void progress_adapt_to_disk(struct progress *p, raft_index index, unsigned slow_ticks)
+{
+    for (unsigned i = 0; i < p->ring_n; i++) {
+        const struct inflight *a = &p->ring[(p->ring_head + i) % RING_MSGS_MAX];
+        if (a->last > index)
+            break;
+        if (p->ticks - a->sent_at >= slow_ticks)
+            p->disk_window -= MIN(a->bytes / 2, p->disk_window - DISK_WINDOW_BYTES_MIN);
+        else if (p->ring_bytes >= p->disk_window / 2)
+            p->disk_window = MIN(p->disk_window + a->bytes, RING_BYTES_MAX);
+    }
+}
+
 static void ring_free(struct progress *p, raft_index upto)
 {
     while (p->ring_n > 0 && p->ring[p->ring_head].last <= upto) {
@@ -128,7 +148,7 @@ static void ring_free(struct progress *p, raft_index upto)
             p->n_arrived--;
             p->arrived_bytes -= p->ring[p->ring_head].bytes;
         }
-        p->ring_head = (p->ring_head + 1) % INFLIGHT_MSGS_MAX;
+        p->ring_head = (p->ring_head + 1) % RING_MSGS_MAX;
         p->ring_n--;
     }
 }

@@ -26,6 +26,10 @@
 
 enum progress_state { PROGRESS_PROBE, PROGRESS_REPLICATE, PROGRESS_SNAPSHOT };
 
+/* INFLIGHT_MSGS_MAX and INFLIGHT_BYTES_MAX bound the appends on the link. More may wait for the member's disk. */
+#define RING_MSGS_MAX  (2 * INFLIGHT_MSGS_MAX)
+#define RING_BYTES_MAX (3 * INFLIGHT_BYTES_MAX)
+
 struct inflight {
     raft_index last; /* the last index of an append that was sent */
     uint64_t bytes;
@@ -48,13 +52,14 @@ struct progress {
     raft_index round_goal;
     unsigned round_ticks; /* since it began */
     bool round_fast;      /* the last one took less than an election time-out */
-    struct inflight ring[INFLIGHT_MSGS_MAX];
+    struct inflight ring[RING_MSGS_MAX];
     unsigned ring_head, ring_n;
     uint64_t ring_bytes;
     unsigned n_arrived;     /* the oldest appends in the ring, which wait only for the member's disk */
     uint64_t arrived_bytes; /* of these */
     raft_term sent_term;    /* of the newest entry in the ring, which may be compacted by now */
-    uint64_t window;        /* bound of the other bytes; it follows the member's link */
+    uint64_t window;        /* bound of the bytes on the link; it follows the member's link */
+    uint64_t disk_window;   /* bound of ring_bytes; it follows the member's disk */
     unsigned ticks;         /* wraps */
     unsigned base_ticks;    /* the least that an append has taken */
     bool asked;             /* an empty append was sent behind the newest one */
@@ -73,7 +78,7 @@ void progress_doubt(struct progress *p, raft_index next, bool suspect);
 
 /* May one more append be sent now? (Whether there is anything to send is the caller's question.) */
 bool progress_may_send(const struct progress *p);
-/* Does its window allow one, too? It binds only a member that lacks committed entries: commits may wait for
+/* Do its windows allow one, too? They bind only a member that lacks committed entries: commits may wait for
  * the others, and the host bounds what is uncommitted. */
 bool progress_has_room(const struct progress *p, raft_index commit);
 /* An append was sent that ends with the entry `last` (>= next) of `term`. */
@@ -85,10 +90,14 @@ void progress_route(struct progress *p, raft_id via);
 /* The member has received everything up to `index`, durably or not; call it before progress_acked, too. The
  * window shrinks for each append that took `slow_ticks` longer than the base, and grows for the others, the more
  * the faster they were. So a member with a slow link falls behind in the leader's log, and not in queues that it
- * shares with other groups. Its disk does not count, because a smaller window would make no sync faster. */
+ * shares with other groups. */
 #define WINDOW_BYTES_MIN   KIB(128)
 #define WINDOW_BYTES_FIRST KIB(512)
 void progress_adapt(struct progress *p, raft_index index, unsigned slow_ticks);
+/* Before progress_acked: the same for disk_window, by the whole time until an append is durable. Slow syncs need a
+ * large window to keep up, and a disk that lacks bandwidth a small one, or each of its writes would take long. */
+#define DISK_WINDOW_BYTES_MIN MIB(4)
+void progress_adapt_to_disk(struct progress *p, raft_index index, unsigned slow_ticks);
 
 /* The member has everything up to `index` durably. True if match grew. */
 bool progress_acked(struct progress *p, raft_index index);

@@ -237,6 +237,34 @@ TEST(latency_alone_does_not_shrink_the_window)
     assert_int_equal(p.window, INFLIGHT_BYTES_MAX);
 }
 
+/* Appends arrive at once. The disk takes `sync` ticks for all of them, and `each` more for a MiB. Returns the MiB
+ * that it gets at a time in the end. */
+static uint64_t batch_of_disk(unsigned sync, unsigned each)
+{
+    struct progress p = replicating(0);
+    unsigned batch = 0;
+    for (unsigned round = 0; round < 10; round++) {
+        for (batch = 0; progress_may_send(&p) && progress_has_room(&p, p.next); batch++) {
+            progress_sent(&p, p.next, 1, MIB(1));
+            progress_adapt(&p, p.next - 1, PATIENCE);
+        }
+        pass(&p, sync + each * batch);
+        progress_adapt_to_disk(&p, p.next - 1, 6 * PATIENCE);
+        assert_true(progress_acked(&p, p.next - 1));
+    }
+    return batch;
+}
+
+TEST(a_member_with_slow_syncs_gets_large_batches)
+{
+    assert_int_equal(MIB(batch_of_disk(3 * PATIENCE, 0)), RING_BYTES_MAX);
+}
+
+TEST(a_member_whose_disk_lacks_bandwidth_gets_small_batches)
+{
+    assert_int_equal(MIB(batch_of_disk(0, 2 * PATIENCE)), DISK_WINDOW_BYTES_MIN);
+}
+
 TEST(a_slow_disk_is_not_a_lost_append)
 {
     struct progress p = replicating(5);
@@ -332,7 +360,9 @@ T_MAIN(T(a_member_that_needed_a_whole_time_out_for_a_round_has_not_caught_up),
        T(an_old_refusal_is_ignored),
        T(an_append_that_has_not_arrived_is_asked_for_and_not_sent_again),
        T(the_window_follows_the_rate_of_a_member), T(latency_alone_does_not_shrink_the_window),
-       T(a_slow_disk_is_not_a_lost_append), T(a_lost_probe_is_repeated_where_it_was),
+       T(a_slow_disk_is_not_a_lost_append),
+       T(a_member_with_slow_syncs_gets_large_batches),
+       T(a_member_whose_disk_lacks_bandwidth_gets_small_batches), T(a_lost_probe_is_repeated_where_it_was),
        T(a_snapshot_stops_appends_until_it_is_sent), T(an_acknowledged_snapshot_begins_replication),
        T(a_snapshot_that_came_to_nothing_is_noticed),
        T(after_a_failed_snapshot_the_member_must_show_itself),
