@@ -35,12 +35,22 @@ void ctl_survey_end(struct survey *s)
     client_destroy(c);
 }
 
+static bool explains_a_wait(const struct finding *f, const GArray *findings)
+{
+    for (guint i = 0; i < findings->len && g_str_has_prefix(f->kind, "slow-"); i++) {
+        const struct finding *other = &g_array_index(findings, struct finding, i);
+        if (other->awaited && other->node == f->node)
+            return true;
+    }
+    return false;
+}
+
 void wait_report_show(struct wait_report *r, const GArray *findings, FILE *out)
 {
     g_autoptr(GString) text = g_string_new(NULL);
     for (guint i = 0; i < findings->len; i++) {
         const struct finding *f = &g_array_index(findings, struct finding, i);
-        if (f->awaited || f->how == HEALTH_DOWN)
+        if (f->awaited || f->how == HEALTH_DOWN || explains_a_wait(f, findings))
             g_string_append_printf(text, "  %s\n", f->text);
     }
     if (text->len == 0 || clock_mono_ns() < r->next_ns || g_string_hash(text) == r->hash)

@@ -12,6 +12,9 @@
 #define RETRY_US        200000
 #define ASK_MS          3000
 
+/* A backlog in the log also shrinks between two bursts of writes, so it is compared only this often. */
+#define TREND_NS UINT64_C(20000000000)
+
 struct drain {
     const struct ctl *ctl;
     struct client *client;
@@ -20,6 +23,7 @@ struct drain {
     bool marked; /* the cluster has recorded it as drained */
     uint64_t deadline_ns;
     struct wait_report report;
+    uint64_t backlog, backlog_ns; /* the bytes of log that needed replicas lacked, and when */
     /* As of the last survey. */
     enum outlook outlook; /* the worst of all groups */
     struct errmsg why;    /* of that group, unless it is safe */
@@ -131,15 +135,24 @@ static void judge(struct drain *d, const struct survey *s)
             d->silent = s->seen[i].answer->error ? s->seen[i].answer->msg : (struct errmsg){""};
 }
 
-static bool some_replica_gains(const struct survey *s)
+static bool some_replica_gains(struct drain *d, const struct survey *s)
 {
     g_autoptr(GArray) all = unready_find(&s->groups);
+    uint64_t backlog = 0;
+    bool gains = false;
     for (guint i = 0; i < all->len; i++) {
         const struct unready *u = &g_array_index(all, struct unready, i);
-        if (u->needed && u->seconds_left > 0)
-            return true;
+        if (u->needed && u->state == REPLICA_BEHIND)
+            backlog += u->bytes_left;
+        else
+            gains |= u->needed && u->seconds_left > 0;
     }
-    return false;
+    if (clock_mono_ns() - d->backlog_ns >= TREND_NS) {
+        gains |= backlog < d->backlog;
+        d->backlog = backlog;
+        d->backlog_ns = clock_mono_ns();
+    }
+    return gains;
 }
 
 static void look(struct drain *d)
@@ -151,7 +164,7 @@ static void look(struct drain *d)
         g_autoptr(GArray) findings = findings_new();
         survey_judge(&s, findings);
         wait_report_show(&d->report, findings, stdout);
-        if (!d->ctl->timeout_given && some_replica_gains(&s))
+        if (!d->ctl->timeout_given && some_replica_gains(d, &s))
             set_deadline(d);
     }
     survey_finish(&s);

@@ -5,6 +5,7 @@
 #include "cluster/survey/snapshot_list.h"
 #include "cluster/survey/status_replicas.h"
 #include "cluster/survey/survey.h"
+#include "cluster/survey/health/health_slow.h"
 #include "cluster/survey/health/unready.h"
 #include "cluster/survey/zone_list.h"
 
@@ -119,6 +120,15 @@ static void saturation_text(const struct status_node *n, GString *out)
                                status_counter(n->reply, "log_busy_percent", 0));
 }
 
+static void slow_parts_text(const struct survey *s, GString *out)
+{
+    g_autoptr(GArray) notices = findings_new();
+    g_autoptr(GArray) faults = findings_new();
+    health_slow(&(struct health_view){.nodes = s->nodes, .n = s->n}, notices, faults);
+    for (guint i = 0; i < notices->len; i++)
+        g_string_append_printf(out, "%s\n", g_array_index(notices, struct finding, i).text);
+}
+
 void survey_text(const struct survey *s, GString *out)
 {
     int width = (int)strlen("ADDRESS");
@@ -148,6 +158,7 @@ void survey_text(const struct survey *s, GString *out)
             g_string_append_printf(out, "%-13s %s", "unreachable", a->answer->msg.text);
         g_string_append_c(out, '\n');
     }
+    slow_parts_text(s, out);
     for (unsigned i = 0; i < s->n; i++)
         saturation_text(&s->nodes[i], out);
     status_groups_text(&s->groups, out);

@@ -24,5 +24,6 @@ is_well() { health >findings; }
 wait_for 30 is_well || fail "health says: $(cat findings)"
 grep -q "^n$slow: its network link carries only .* Mbit/s, against .* check its cable" findings ||
     fail "health says: $(cat findings)"
+ctl status | grep -q "^n$slow: its network link" || fail "status says: $(ctl status)"
 has_metric() { $(ns_exec "n$slow") curl -sf http://127.0.0.1:7080/metrics | grep -qx 'raftfs_slow_part{part="slow_link"} 1'; }
 wait_for 10 has_metric || fail "the metrics do not show it"

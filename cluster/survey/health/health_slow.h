@@ -6,5 +6,5 @@
 
 /* Adds a notice to `notices` for each part that is much slower than those of most other nodes: the cluster does
  * without it, and other findings say if that node falls behind. A slow disk that has no much faster peer goes to `rest`,
- * as a fault. */
+ * as a fault. It needs only the nodes of the view. */
 void health_slow(const struct health_view *v, GArray *notices, GArray *rest);

@@ -55,6 +55,7 @@ static void add_replica(GArray *all, uint32_t gid, bool in_use, const struct rep
     u->silent_ms = MAX(u->silent_ms, r->is.silent_ms);
     u->bytes_done += r->is.bytes_done;
     u->bytes_left += r->is.bytes_left;
+    u->bytes_stuck += r->is.state == REPLICA_BEHIND && r->is.rate == 0 ? r->is.bytes_left : 0;
     u->seconds_left = MAX(u->seconds_left, replica_seconds_left(&r->is));
 }
 
@@ -121,7 +122,7 @@ static void append_progress(const struct unready *u, GString *out)
     else if (u->bytes_left > 0)
         g_string_append_printf(out, ": it lacks about %s", size_text(u->bytes_left, size));
     if (u->bytes_left > 0 && u->state != REPLICA_QUEUED && u->state != REPLICA_DOWN)
-        append_time_left(u->seconds_left, out);
+        append_time_left(u->bytes_stuck > u->bytes_left / 4 ? 0 : u->seconds_left, out);
 }
 
 void unready_describe(const struct unready *u, GString *out)
