@@ -136,7 +136,7 @@ void progress_adapt_to_disk(struct progress *p, raft_index index, unsigned slow_
         if (p->ticks - a->sent_at >= slow_ticks)
             p->disk_window -= MIN(a->bytes / 2, p->disk_window - DISK_WINDOW_BYTES_MIN);
         else if (p->ring_bytes >= p->disk_window / 2)
-            p->disk_window = MIN(p->disk_window + a->bytes, RING_BYTES_MAX);
+            p->disk_window = MIN(p->disk_window + a->bytes / 2, RING_BYTES_MAX);
     }
 }
 

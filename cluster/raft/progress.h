@@ -96,7 +96,7 @@ void progress_route(struct progress *p, raft_id via);
 void progress_adapt(struct progress *p, raft_index index, unsigned slow_ticks);
 /* Before progress_acked: the same for disk_window, by the whole time until an append is durable. Slow syncs need a
  * large window to keep up, and a disk that lacks bandwidth a small one, or each of its writes would take long. */
-#define DISK_WINDOW_BYTES_MIN MIB(4)
+#define DISK_WINDOW_BYTES_MIN MIB(2)
 void progress_adapt_to_disk(struct progress *p, raft_index index, unsigned slow_ticks);
 
 /* The member has everything up to `index` durably. True if match grew. */

@@ -204,15 +204,21 @@ static unsigned choose_middle(const struct chain *c, raft_id self)
     return f[1].view.id - self < f[0].view.id - self;
 }
 
+/* The next chain has a slow follower at its end, where it cannot hold up a commit. */
+static bool is_known_cause(const struct group *g, const struct follower *f)
+{
+    return is_slow(f) &&
+           (f->view.id == g->chain->middle || lags(g->node, f) || follower_fault(g->node, f));
+}
+
 /* choose_route then ends the chain in order, so that nothing is sent twice. */
 static void chain_pause(struct group *g, const char *why)
 {
     struct chain *c = g->chain;
     struct node *n = g->node;
     node_log(n, LOG_INFO, "unchain gid=%u middle=%u why=\"%s\"", g->gid, c->middle, why);
-    /* A slow follower explains the failures, and as the last one it cannot hold up a commit. */
-    if (n->now > c->paused_until + TICKS(RATE_HOLDS_MS) || is_slow(&c->followers[0]) ||
-        is_slow(&c->followers[1]))
+    if (n->now > c->paused_until + TICKS(RATE_HOLDS_MS) || is_known_cause(g, &c->followers[0]) ||
+        is_known_cause(g, &c->followers[1]))
         c->pauses = 0;
     c->paused_until = n->now + (TICKS(PAUSE_MS) << MIN(c->pauses, DOUBLINGS_MAX));
     c->pauses++;

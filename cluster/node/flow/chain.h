@@ -15,7 +15,7 @@
  * The chain ends in order if a follower falls behind, or if the middle one takes less than it did without
  * the chain. It is aborted, which may repeat entries, if a follower fails or the middle one takes far less.
  * A fault so delays a commit by about an election timeout at most. The pause before the next chain doubles
- * each time, unless a follower is known to be slow.
+ * each time, unless the cause is a follower that is known to be slow.
  */
 #pragma once
 

@@ -84,7 +84,7 @@ static bool precedes(const struct candidate *a, const struct candidate *b)
         return a->is_current;
     if (a->rank != b->rank)
         return a->rank < b->rank;
-    return a->reports != b->reports ? a->reports : a->match > b->match;
+    return a->is_current && a->reports != b->reports ? a->reports : a->match > b->match;
 }
 
 /* The reasons that a successor may have without saying so. If our reads hang, its disk may be on the same
@@ -92,8 +92,10 @@ static bool precedes(const struct candidate *a, const struct candidate *b)
 static unsigned doubts(const struct group *g, const struct peer *p)
 {
     const bool may_hang = read_hang_ms(g->node) > 0 && (!p || g->node->now >= p->reads_work_until);
-    return (may_hang ? UNFIT_HUNG : 0) |
-           (g->succession.gave_way && !peer_reports(p) ? UNFIT_FULL : 0);
+    const struct succession *s = &g->succession;
+    const bool came_back = s->rank == UNFIT_SLOW && s->gave_way < g->term;
+    const bool has_tried = s->gave_way > 0 && ((s->rank & UNFIT_FULL) || came_back);
+    return (may_hang ? UNFIT_HUNG : 0) | (has_tried && !peer_reports(p) ? UNFIT_FULL : 0);
 }
 
 static struct candidate best_candidate(const struct group *g)
@@ -194,7 +196,8 @@ static void give_way(struct group *g)
     s->again_at =
         n->now + (UINT64_C(2) * n->config.election_ticks << MIN(s->attempts, DOUBLINGS_MAX));
     s->attempts++;
-    s->gave_way |= !c.reports && ((rank & UNFIT_FULL) || rank == UNFIT_SLOW);
+    if (!c.reports)
+        s->gave_way = g->term;
 }
 
 void fitness_tick(struct node *n)

@@ -11,6 +11,7 @@
 #define SLOW_READ_US    15000   /* more than the seek of a hard disk */
 #define SMALL_BYTES     KIB(64) /* the time of a smaller write does not depend on its size */
 #define PROBE_READS     2       /* large ones, in a probe */
+#define TRANSFER_BYTES  MIB(4)  /* of state transfers in a period keep a disk busy */
 #define LOG_STRIKES     8
 #define READ_STRIKES    4
 #define ENDED_MIN       3 /* writes or reads meanwhile, so that one stall gives no verdict */
@@ -19,6 +20,7 @@
 #define HUNG_MS         3000 /* for the status, however slow the writes before were */
 
 struct period {
+    uint64_t transferred_before;
     uint64_t log_us, log_bytes, log_writes;
     uint64_t read_ticks, read_waits; /* ticks with a read under way; the sum of read_wait in them */
     uint64_t reads_ended;
@@ -158,12 +160,9 @@ static bool average_log(struct node *n)
     return true;
 }
 
-static bool transfers_a_state(const struct node *n)
+static uint64_t transferred_bytes(const struct node *n)
 {
-    for (guint i = 0; i < n->groups->len; i++)
-        if (((const struct group *)n->groups->pdata[i])->recv)
-            return true;
-    return n->n_sends > 0;
+    return n->counters.snapshot_bytes_sent + n->counters.snapshot_bytes_received;
 }
 
 static void judge_log(struct node *n)
@@ -177,7 +176,8 @@ static void judge_log(struct node *n)
             sorted_add(&others, r->log_us * MAX(d->log_bytes, bytes) / bytes);
     }
     const uint64_t read_us = read_time_us(&d->period), theirs = sorted_majority(&others);
-    const bool is_busy = (read_us > 0 && read_us < SLOW_LOG_US) || transfers_a_state(n);
+    const bool is_busy = (read_us > 0 && read_us < SLOW_LOG_US) ||
+                         transferred_bytes(n) - d->period.transferred_before >= TRANSFER_BYTES;
     const bool is_bad = others.n > 0 && d->log_us >= MAX(SLOW_LOG_US, SLOW_FACTOR * theirs) &&
                         (!is_busy || n->slow_parts >> SLOW_DISK & 1);
     if (strike(&d->log_strikes, is_bad, d->period.log_writes, LOG_STRIKES))
@@ -248,7 +248,7 @@ void slow_disk_tick(struct node *n)
     judge_reads(n);
     if (node_log_ticks(n) < NODE_REPORT_TICKS) /* a long write is compared with those before it */
         d->longest_ended_us = d->longest_ended_us * 3 / 4;
-    d->period = (struct period){0};
+    d->period = (struct period){.transferred_before = transferred_bytes(n)};
 }
 
 static uint32_t narrow(uint64_t value)

@@ -63,15 +63,16 @@ static void judge_log(const struct health_view *v, const struct status_node *n, 
                       GArray *rest)
 {
     struct slow_verdict verdict = {.part = SLOW_DISK, .own = log_us_of(n)};
-    unsigned faster = 0;
+    unsigned faster = 0, slow = 0;
     for (const struct status_node *other = v->nodes; other < v->nodes + v->n; other++) {
+        slow += logs_slowly(other);
         if (log_us_of(other) == 0 || log_us_of(other) > verdict.own / SLOW_FACTOR ||
             logs_slowly(other))
             continue;
         faster++;
         verdict.others = MAX(verdict.others, log_us_of(other));
     }
-    if (faster > 0)
+    if (faster > 0 && 2 * slow <= v->n)
         add_notice(notices, n->node, &verdict, "");
     else
         findings_add(rest, HEALTH_DEGRADED, "slow-disk", n->node,

@@ -4,7 +4,7 @@
 
 #include "cluster/survey/health/finding.h"
 
-/* Adds a notice to `notices` for each part that is much slower than those of most other nodes: the cluster does
- * without it, and other findings say if that node falls behind. A slow disk that has no much faster peer goes to `rest`,
- * as a fault. It needs only the nodes of the view. */
+/* Adds a notice to `notices` for each part that is much slower than those of other nodes: the cluster does without
+ * it, and other findings say if that node falls behind. If most disks are slow, or none is much faster, a slow one
+ * goes to `rest` as a fault. It uses only the nodes of the view. */
 void health_slow(const struct health_view *v, GArray *notices, GArray *rest);

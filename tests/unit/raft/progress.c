@@ -262,7 +262,7 @@ TEST(a_member_with_slow_syncs_gets_large_batches)
 
 TEST(a_member_whose_disk_lacks_bandwidth_gets_small_batches)
 {
-    assert_int_equal(MIB(batch_of_disk(0, 2 * PATIENCE)), DISK_WINDOW_BYTES_MIN);
+    assert_int_equal(MIB(batch_of_disk(0, 3 * PATIENCE)), DISK_WINDOW_BYTES_MIN);
 }
 
 TEST(a_slow_disk_is_not_a_lost_append)

@@ -224,11 +224,10 @@ TEST(a_node_that_repairs_a_page_makes_the_cluster_degraded)
               "check its disk\n");
 }
 
-TEST(slow_disks_without_a_faster_peer_make_the_cluster_degraded)
+TEST(two_slow_disks_of_three_make_the_cluster_degraded)
 {
     struct play p;
     begin(&p);
-    p.counters[0][3].value = 90000;
     p.counters[1][3].value = p.counters[2][3].value = 250000;
     finds(&p, "degraded\nn2: its disk takes 250 ms for a log write; check the disk\n"
               "n3: its disk takes 250 ms for a log write; check the disk\n");
@@ -355,8 +354,7 @@ T_MAIN(T(a_refused_node_is_to_be_replaced),
        T(each_older_mount_is_named_once_with_the_way_to_upgrade_it),
        T(an_older_node_that_tells_less_is_well),
        T(a_node_that_repairs_a_page_makes_the_cluster_degraded),
-       T(a_disk_whose_reads_hang_is_named),
-       T(slow_disks_without_a_faster_peer_make_the_cluster_degraded),
+       T(a_disk_whose_reads_hang_is_named), T(two_slow_disks_of_three_make_the_cluster_degraded),
        T(a_slow_link_is_a_notice_with_both_figures),
        T(the_slow_link_of_a_node_that_does_not_answer_is_known_from_the_others),
        T(lost_data_is_one_finding_for_all_nodes))
