@@ -4,7 +4,7 @@
 # A cluster that takes no more writes is backed up, and restored onto a larger disk.
 . "$(dirname "$0")/lib.sh"
 need_fuse
-tmpfs_mount cluster 300M
+tmpfs_mount cluster 340M # with less, the log and the ballast alone fill it in the first second
 cluster_start 1
 cluster_mount m || fail "mount"
 echo kept >m/file
