@@ -17,6 +17,7 @@
 
 #define DEFECT(id, ...) static const struct defect id = {.name = #id, __VA_ARGS__}
 
+DEFECT(a_hard_disk, .sync_delay = MS(10));
 DEFECT(slow_syncs, .verdict = SLOW_DISK, .sync_delay = MS(350));
 DEFECT(stalling_syncs, .sync_delay = MS(1500));
 DEFECT(varying_syncs, .verdict = SLOW_DISK, .sync_delay = MS(10), .sync_jitter = MS(190));
@@ -180,11 +181,36 @@ static void one_slow_part_is_named_and_cheap(struct sim *s, const struct script 
 
 static void syncs_that_take_ten_times_as_long_are_named(struct sim *s, const struct script *c)
 {
-    DEFECT(a_hard_disk, .sync_delay = MS(10));
     DEFECT(a_worn_disk, .verdict = SLOW_DISK, .sync_delay = MS(100));
     set_all(s, &a_hard_disk);
     set_defect(s, victim(s, c), &a_worn_disk);
     expect_named_and_deposed(s, victim(s, c), &a_worn_disk);
+}
+
+/* Its writes are ten times as large as the others', but that is not why they take long. */
+static void slow_syncs_among_hard_disks_are_named_during_a_copy(struct sim *s,
+                                                                const struct script *c)
+{
+    set_all(s, &a_hard_disk);
+    speed_up_links(s);
+    start_load(s, &slow_syncs);
+    pass(s, SEC(1));
+    set_defect(s, victim(s, c), &slow_syncs);
+    speed_up_links(s);
+    const uint64_t began = s->now;
+    expect_named(s, victim(s, c), &slow_syncs);
+    expect_within(s, "noticed", s->now - began, SEC(7));
+}
+
+/* A leader that relied on it for a majority would wait for a tick after each lost packet. */
+static void no_small_write_waits_for_a_lossy_follower(struct sim *s, const struct script *c)
+{
+    set_defect(s, victim(s, c), &a_lossy_link);
+    expect_named(s, victim(s, c), &a_lossy_link);
+    pass(s, SEC(1));
+    reset_writers(s);
+    pass(s, SEC(5));
+    expect_within(s, "save", longest_hold(s), MS(TICK_MS) * 3 / 4);
 }
 
 static void small_writes_alone_reveal(struct sim *s, const struct script *c)
@@ -419,6 +445,8 @@ static const struct script scripts[] = {
     {PLAY(a_death_beside_a_slow_follower_holds_no_save_for_long)},
     {PLAY(a_copy_takes_seconds_although_the_leader_has_a_bad_cable)},
     {PLAY(syncs_that_take_ten_times_as_long_are_named)},
+    {PLAY(slow_syncs_among_hard_disks_are_named_during_a_copy), .at_follower = true},
+    {PLAY(no_small_write_waits_for_a_lossy_follower), .at_follower = true},
     {WITH(small_writes_alone_reveal, a_lossy_link)},
     {WITH(small_writes_alone_reveal, a_lossy_link_in)},
     {PLAY(a_follower_with_slow_syncs_has_a_bounded_lag)},

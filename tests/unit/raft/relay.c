@@ -45,6 +45,18 @@ TEST(an_abort_asks_the_last_member_directly_and_at_once)
     raft_destroy(r);
 }
 
+TEST(a_route_changes_without_waiting_for_the_disk_of_its_member)
+{
+    struct raft *r = chained_leader();
+    raft_relay(r, RAFT_NONE, RAFT_NONE);
+    assert_int_equal(propose(r, KIB(100)), TO(1));
+    hear(r, (struct raft_msg){.type = RAFT_HEARTBEAT_RESP, .from = 3, .index = sent[3]});
+    assert_int_equal(appends(r), TO(3));
+    assert_int_equal(sent_via[3], RAFT_NONE);
+    raft_destroy(r);
+}
+
 T_MAIN(T(no_entry_is_relayed_before_the_middle_member_was_sent_it),
        T(a_route_changes_when_nothing_is_under_way_and_the_other_member_goes_on),
-       T(an_abort_asks_the_last_member_directly_and_at_once))
+       T(an_abort_asks_the_last_member_directly_and_at_once),
+       T(a_route_changes_without_waiting_for_the_disk_of_its_member))

@@ -472,6 +472,21 @@ TEST(two_of_five_may_go_only_if_the_other_three_count)
     assert_int_equal(without(&p, "12"), OUTLOOK_LATER);
 }
 
+/* The leader has lost its connections, but has not stepped down yet. */
+TEST(no_replacement_is_advised_in_the_moment_after_a_majority_has_died)
+{
+    struct play p;
+    begin(&p, 3);
+    for (unsigned node = 2; node <= 3; node++) {
+        is_down(&p, node);
+        p.seen_by_older[0][node - 1].heard_ms = 100;
+    }
+    finds(&p, "not serving\n"
+              "n2 does not answer (an error); start raftfsd there\n"
+              "n3 does not answer (an error); start raftfsd there\n"
+              "groups 0-3 do not serve: too few of their nodes are up; start n2, n3\n");
+}
+
 T_MAIN(T(one_node_alone_is_well_and_so_are_three_and_more), T(two_nodes_are_not_well),
        T(two_voters_beside_a_learner_are_not_well),
        T(a_snapshot_is_shown_with_its_progress_and_then_its_effect_in_one_line),
@@ -496,4 +511,5 @@ T_MAIN(T(one_node_alone_is_well_and_so_are_three_and_more), T(two_nodes_are_not_
        T(the_certificate_of_the_client_that_asks_is_watched),
        T(waiting_helps_while_a_replica_catches_up_and_not_while_it_is_down_or_full),
        T(no_election_is_promised_with_one_node_down_and_another_full),
-       T(two_of_five_may_go_only_if_the_other_three_count))
+       T(two_of_five_may_go_only_if_the_other_three_count),
+       T(no_replacement_is_advised_in_the_moment_after_a_majority_has_died))

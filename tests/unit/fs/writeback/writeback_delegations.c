@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What a mount with write-back takes, and when it gives that back. */
+#include "fs/core/turn.h"
 #include "cluster/base/level.h"
 #include "cluster/base/proto/delegation.h"
 #include "tests/unit/fs/writeback/writeback_t.h"
@@ -323,6 +324,23 @@ TEST(a_full_delegation_is_returned_and_taken_again)
     pair_end(&p);
 }
 
+/* A truncation needs one for the old contents. */
+TEST(a_new_inode_number_waits_for_no_delegation_while_other_mounts_wait_for_a_turn)
+{
+    struct pair p = writeback_pair();
+    struct inode row;
+    fs_ino number;
+    const fs_ino file = save_in(p.b.v, p.ino, "f", "old");
+    assert_int_equal(find(p.a.v, p.ino, "f"), file);
+    T_OK(volume_new_ino(p.a.v, FS_ROOT, 0, &number)); /* the mount has numbers from now on */
+    T_OK(inode_read_in_turn(p.a.v, file, &row));
+    T_OK(volume_new_ino(p.a.v, file, ino_shard(file), &number));
+    assert_int_equal(stats_of(&p.a).takes, 0);
+    assert_int_equal(fake_turns(p.a.client).given_up, 0);
+    turn_give_up();
+    pair_end(&p);
+}
+
 T_MAIN(T(another_mount_sees_logged_changes_even_if_it_had_cached_the_old_state),
        T(a_new_inode_is_recalled_by_its_number_alone),
        T(an_unused_delegation_is_returned_and_leaves_nothing_in_the_cache),
@@ -344,4 +362,5 @@ T_MAIN(T(another_mount_sees_logged_changes_even_if_it_had_cached_the_old_state),
        T(from_the_second_directory_of_a_tree_on_the_next_ones_are_taken_ahead),
        T(sibling_directories_that_get_new_files_are_taken_together),
        T(new_directories_gather_in_one_shard_which_changes_when_it_has_enough),
-       T(a_full_delegation_is_returned_and_taken_again))
+       T(a_full_delegation_is_returned_and_taken_again),
+       T(a_new_inode_number_waits_for_no_delegation_while_other_mounts_wait_for_a_turn))
