@@ -121,7 +121,7 @@ void route_settle(struct volume *v)
 
 int route_new_ino(struct volume *v, fs_ino parent, bool near, fs_ino *ret)
 {
-    if (!v->core->writeback) {
+    if (!v->core->writeback || turn_is_held()) { /* other mounts must not wait for a delegation */
         *ret = 0;
         return 0;
     }
@@ -147,6 +147,7 @@ int volume_sync(struct volume *v)
 {
     if (!v->core->writeback)
         return 0;
+    turn_give_up();
     const struct writeback_caller caller = session_caller(v);
     int rc = writeback_sync(v->core->writeback, &caller);
     return rc ? -err_errno(rc) : 0;

@@ -43,6 +43,11 @@ static bool writes_row(const struct txn *t)
     return false;
 }
 
+bool turn_is_held(void)
+{
+    return held.client != NULL;
+}
+
 bool turn_awaits(const struct txn *t)
 {
     return held.client && !t->turn.session;

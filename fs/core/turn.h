@@ -7,7 +7,8 @@
  * Ask only if the next request is meant to write the row. A thread has one turn at most. It ends with
  * that write, whatever the result. It is given up, at the price of a request, if the read fails, and
  * before any other transaction of the thread, volume_backoff and live_sessions. With write-back, the read
- * first waits for the log, and the turn is given up if routing the write takes over 20 ms (route.c).
+ * first waits for the log, and the turn is given up by volume_sync, or if routing the write takes over
+ * 20 ms (route.c).
  *
  * Call turn_give_up before any other wait, and before returning. A turn that is left to expire delays the
  * others by 200 to 800 ms, and this mount's next turn by three times as much.
@@ -28,6 +29,7 @@ enum turn_kind {
 void turn_ask(struct volume *v, struct txn *t, enum turn_kind kind);
 /* Costs nothing if the thread has no turn. */
 void turn_give_up(void);
+bool turn_is_held(void);
 
 /* Whether other mounts may be waiting for t, which is about to be routed. */
 bool turn_awaits(const struct txn *t);
