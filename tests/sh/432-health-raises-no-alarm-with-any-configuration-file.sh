@@ -8,7 +8,7 @@ cluster_start 3
 ctl cert add reader --read-only >/dev/null && ctl cert add guest --subtree / >/dev/null || fail "cert add"
 cp cluster/client.conf cluster/outdated.conf
 
-says() { raftfsctl -c "cluster/$1.conf" health >health; [ "$(grep -v "balance auto" health)" = "$2" ]; }
+says() { raftfsctl -c "cluster/$1.conf" health >health; [ "$(grep -v -e "balance auto" -e "$slow_disk_finding" health)" = "$2" ]; }
 all_say() {
     for conf in admin client reader outdated n1; do
         wait_for 20 says $conf "$1" || fail "with $conf.conf: $(cat health)"

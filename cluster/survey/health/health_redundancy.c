@@ -104,7 +104,7 @@ static void judge_silent(const struct health_view *v, unsigned i, GArray *first,
         advice = "other nodes can reach it, so check the network from here, and its peer line";
     else if (is_refusal(n->error))
         advice = "check the certificates and the configuration file, here and there";
-    else if (zero && zero->quorum) /* without that the members cannot be changed */
+    else if (zero && redundancy_serves(v->groups, zero)) /* only then can the members change */
         advice = needed ? "start raftfsd there, or if it is lost: raftfsctl node replace"
                         : "start raftfsd there, or if it is lost: raftfsctl node remove";
     findings_add(needed ? first : rest, HEALTH_DEGRADED, "node-down", n->node,
