@@ -135,7 +135,7 @@ static const struct raftlog *source_for(const struct raft *r, const struct progr
 static bool has_work(const struct raft *r, const struct progress *p)
 {
     return p->id != r->id && p->next <= raft_relay_limit(r, p) && progress_may_send(p) &&
- progress_has_room(p, r->commit) &&           !raft_thrift_withholds(r, p) &&
+           progress_has_room(p, r->commit) && !raft_thrift_withholds(r, p) &&
            (source_for(r, p) || (!r->fetches && p->since_heard < r->election_ticks));
 }
 

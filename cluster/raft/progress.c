@@ -102,6 +102,17 @@ raft_index progress_last_sent(const struct progress *p)
     return p->ring_n > 0 ? p->ring[(p->ring_head + p->ring_n - 1) % RING_MSGS_MAX].last : 0;
 }
 
+bool progress_in_transit(const struct progress *p)
+{
+    return p->ring_n > p->n_arrived;
+}
+
+raft_index progress_received(const struct progress *p)
+{
+    return p->n_arrived > 0 ? p->ring[(p->ring_head + p->n_arrived - 1) % RING_MSGS_MAX].last
+                            : p->match;
+}
+
 void progress_route(struct progress *p, raft_id via)
 {
     p->via = via;

@@ -63,7 +63,7 @@ struct progress {
     unsigned ticks;         /* wraps */
     unsigned base_ticks;    /* the least that an append has taken */
     bool asked;             /* an empty append was sent behind the newest one */
-    raft_id via;            /* who relays the appends in the ring (relay.c); or RAFT_NONE */
+    raft_id via;            /* who relays the appends in transit (relay.c); or RAFT_NONE */
     uint64_t spare_bytes;   /* so much more may be withheld from it (thrift.c); 0: nothing is */
     bool suspect;           /* says so of itself: match and rounds steer, but do not count */
     uint64_t repair_number; /* of its newest REPAIR; 0: none in this term */
@@ -84,6 +84,8 @@ bool progress_has_room(const struct progress *p, raft_index commit);
 /* An append was sent that ends with the entry `last` (>= next) of `term`. */
 void progress_sent(struct progress *p, raft_index last, raft_term term, uint64_t bytes);
 raft_index progress_last_sent(const struct progress *p); /* 0: no append is under way */
+bool progress_in_transit(const struct progress *p);      /* an append is not known to have arrived */
+raft_index progress_received(const struct progress *p);  /* as `match`, but durably or not */
 /* Further appends go through `via`, or directly if that is RAFT_NONE. */
 void progress_route(struct progress *p, raft_id via);
 

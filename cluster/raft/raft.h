@@ -199,6 +199,7 @@ struct raft_status {
 struct raft_progress_view {
     raft_id id;
     raft_index match, next;
+    raft_index received; /* as match, but durably or not */
     unsigned ticks_since_heard;
     unsigned ticks_since_sent; /* an append, or the end of a snapshot */
     raft_id via;               /* relays the appends that are under way; or RAFT_NONE */

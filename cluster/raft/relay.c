@@ -7,8 +7,8 @@
  * go directly. To Raft this is just another path, on which a message may be lost.
  *
  * An append that overtook another would be refused, and both would be sent again. So a member's route
- * changes only when nothing is under way to it. Commits do not wait for that, since the middle member
- * goes on.
+ * changes only when all appends have arrived there, durably or not. Commits do not wait for that, since
+ * the middle member goes on.
  */
 #include "cluster/raft/core.h"
 
@@ -24,7 +24,7 @@ void raft_relay_abort(struct raft *r)
     r->relay = (struct relay){0};
     for (unsigned i = 0; r->role == RAFT_LEADER && i < r->n_members; i++) {
         struct progress *p = &r->members[i];
-        const bool in_doubt = p->via != RAFT_NONE && p->ring_n > 0;
+        const bool in_doubt = p->via != RAFT_NONE && progress_in_transit(p);
         progress_route(p, RAFT_NONE);
         if (in_doubt)
             raft_ask_if_lost(r, p);
@@ -37,7 +37,8 @@ raft_id raft_relay_for(const struct raft *r, const struct progress *p)
     if (p->id != r->relay.last || p->state != PROGRESS_REPLICATE || p->next <= r->log.base)
         return RAFT_NONE;
     const struct progress *middle = raft_member(r, r->relay.middle);
-    if (!middle || middle->state != PROGRESS_REPLICATE || (middle->via && middle->ring_n > 0))
+    if (!middle || middle->state != PROGRESS_REPLICATE ||
+        (middle->via && progress_in_transit(middle)))
         return RAFT_NONE;
     return middle->id;
 }
@@ -45,7 +46,7 @@ raft_id raft_relay_for(const struct raft *r, const struct progress *p)
 raft_index raft_relay_limit(const struct raft *r, const struct progress *p)
 {
     const raft_id via = raft_relay_for(r, p);
-    if (via != p->via && p->ring_n > 0)
+    if (via != p->via && progress_in_transit(p))
         return 0;
     return via != RAFT_NONE ? raft_member(r, via)->next - 1 : raftlog_last(&r->log);
 }

@@ -27,7 +27,7 @@ struct meter {
     uint64_t bytes, ticks;
 };
 
-/* A follower, and for how long it has lacked an entry. */
+/* A follower, and for how long it has lacked an entry. Its syncs do not count: it relays before them. */
 struct follower {
     struct raft_progress_view view;
     const struct peer *peer; /* or NULL */
@@ -79,7 +79,7 @@ static bool observe(struct group *g)
         struct follower *f = &c->followers[i];
         f->view = views[i];
         f->peer = peer_find(n, views[i].id);
-        if (f->view.match >= f->goal) {
+        if (f->view.received >= f->goal) {
             f->goal = s.commit;
             f->goal_at = n->now;
         }
@@ -105,7 +105,7 @@ static bool is_slow(const struct follower *f)
     return report_latest(f->peer)->m.unfit & UNFIT_SLOW;
 }
 
-/* One with slow syncs keeps up at a distance. Without the chain it would take half of the leader's link. */
+/* A slow one gets more time, because without the chain it would take half of the leader's link. */
 static bool lags(const struct node *n, const struct follower *f)
 {
     return n->now - f->goal_at > (is_slow(f) ? 3 : 1) * (uint64_t)n->config.election_ticks;
