@@ -202,15 +202,14 @@ static void slow_syncs_among_hard_disks_are_named_during_a_copy(struct sim *s,
     expect_within(s, "noticed", s->now - began, SEC(7));
 }
 
-/* A leader that relied on it for a majority would wait for a tick after each lost packet. */
-static void no_small_write_waits_for_a_lossy_follower(struct sim *s, const struct script *c)
+/* Neither may serve as the excuse for the other. */
+static void a_disk_with_slow_syncs_and_slow_reads_is_named(struct sim *s, const struct script *c)
 {
-    set_defect(s, victim(s, c), &a_lossy_link);
-    expect_named(s, victim(s, c), &a_lossy_link);
-    pass(s, SEC(1));
-    reset_writers(s);
-    pass(s, SEC(5));
-    expect_within(s, "save", longest_hold(s), MS(TICK_MS) * 3 / 4);
+    DEFECT(a_failing_disk, .verdict = SLOW_DISK | SLOW_READS, .sync_delay = MS(300),
+           .read_time = MS(30));
+    start_client(s, 0, 2);
+    set_defect(s, victim(s, c), &a_failing_disk);
+    expect_named_and_deposed(s, victim(s, c), &a_failing_disk);
 }
 
 static void small_writes_alone_reveal(struct sim *s, const struct script *c)
@@ -446,7 +445,7 @@ static const struct script scripts[] = {
     {PLAY(a_copy_takes_seconds_although_the_leader_has_a_bad_cable)},
     {PLAY(syncs_that_take_ten_times_as_long_are_named)},
     {PLAY(slow_syncs_among_hard_disks_are_named_during_a_copy), .at_follower = true},
-    {PLAY(no_small_write_waits_for_a_lossy_follower), .at_follower = true},
+    {PLAY(a_disk_with_slow_syncs_and_slow_reads_is_named)},
     {WITH(small_writes_alone_reveal, a_lossy_link)},
     {WITH(small_writes_alone_reveal, a_lossy_link_in)},
     {PLAY(a_follower_with_slow_syncs_has_a_bounded_lag)},

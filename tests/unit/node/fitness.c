@@ -2,6 +2,7 @@
 /* One ranking decides who leads (member/fitness.h). tests/sim/slow_parts.c tests how a node is found slow. */
 #include "cluster/node/member/fitness.h"
 #include "cluster/node/slow/verdict.h"
+#include "cluster/raft/core.h"
 #include "tests/unit/node/refill_scene.h"
 
 static void slow_down(struct scene *s, unsigned id, enum slow_part part)
@@ -158,6 +159,26 @@ TEST(a_follower_with_a_slow_link_serves_reads)
     cluster_destroy(s->c);
 }
 
+static bool is_ever_thrifty(struct scene *s)
+{
+    bool was = false;
+    cluster_run(s->c, A_WHILE);
+    for (unsigned i = 0; i < TRIAL_ROUND_TICKS; i++) {
+        cluster_run(s->c, 1);
+        was |= replica(s, cluster_leader(s->c))->raft->thrifty;
+    }
+    return was;
+}
+
+TEST(a_leader_withholds_no_entries_while_a_voter_has_a_lossy_link)
+{
+    struct scene *s = three();
+    assert_true(is_ever_thrifty(s));
+    slow_down(s, s->a, LOSSY_LINK);
+    assert_false(is_ever_thrifty(s));
+    cluster_destroy(s->c);
+}
+
 T_MAIN(T(a_slow_leader_hands_over_to_the_voter_that_is_not_slow),
        T(a_slow_leader_stays_beside_a_wrong_clock_and_a_drained_node),
        T(a_drained_leader_prefers_a_wrong_clock_to_a_full_disk),
@@ -167,4 +188,5 @@ T_MAIN(T(a_slow_leader_hands_over_to_the_voter_that_is_not_slow),
        T(a_leader_with_a_hung_log_hands_over_to_the_fitter_voter),
        T(a_leadership_is_not_moved_to_a_slow_node),
        T(a_follower_that_is_drained_or_has_a_slow_disk_sends_readers_to_the_leader),
-       T(a_follower_with_a_slow_link_serves_reads))
+       T(a_follower_with_a_slow_link_serves_reads),
+       T(a_leader_withholds_no_entries_while_a_voter_has_a_lossy_link))

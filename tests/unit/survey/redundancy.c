@@ -487,6 +487,21 @@ TEST(no_replacement_is_advised_in_the_moment_after_a_majority_has_died)
               "groups 0-3 do not serve: too few of their nodes are up; start n2, n3\n");
 }
 
+TEST(slow_disks_are_a_fault_if_some_group_has_no_majority_without_them)
+{
+    struct play p;
+    begin(&p, 5);
+    for (unsigned i = 0; i < 5; i++)
+        p.counters[i][p.replies[i].n_counters++] =
+            (struct counter){bytes_str("log_sync_us"), i == 1 || i == 2 ? 250000 : 400};
+    g_autoptr(GArray) among_five = judge(&p);
+    assert_int_equal(findings_worst(among_five), HEALTH_WELL);
+    is_learner(&p, 4, 1);
+    is_learner(&p, 5, 1);
+    finds(&p, "degraded\nn2: its disk takes 250 ms for a log write; check the disk\n"
+              "n3: its disk takes 250 ms for a log write; check the disk\n");
+}
+
 T_MAIN(T(one_node_alone_is_well_and_so_are_three_and_more), T(two_nodes_are_not_well),
        T(two_voters_beside_a_learner_are_not_well),
        T(a_snapshot_is_shown_with_its_progress_and_then_its_effect_in_one_line),
@@ -512,4 +527,5 @@ T_MAIN(T(one_node_alone_is_well_and_so_are_three_and_more), T(two_nodes_are_not_
        T(waiting_helps_while_a_replica_catches_up_and_not_while_it_is_down_or_full),
        T(no_election_is_promised_with_one_node_down_and_another_full),
        T(two_of_five_may_go_only_if_the_other_three_count),
-       T(no_replacement_is_advised_in_the_moment_after_a_majority_has_died))
+       T(no_replacement_is_advised_in_the_moment_after_a_majority_has_died),
+       T(slow_disks_are_a_fault_if_some_group_has_no_majority_without_them))
