@@ -206,7 +206,7 @@ static void slow_syncs_among_hard_disks_are_named_during_a_copy(struct sim *s,
 static void a_disk_with_slow_syncs_and_slow_reads_is_named(struct sim *s, const struct script *c)
 {
     DEFECT(a_failing_disk, .verdict = SLOW_DISK | SLOW_READS, .sync_delay = MS(300),
-           .read_time = MS(30));
+           .read_time = MS(80));
     start_client(s, 0, 2);
     set_defect(s, victim(s, c), &a_failing_disk);
     expect_named_and_deposed(s, victim(s, c), &a_failing_disk);

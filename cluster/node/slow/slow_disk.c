@@ -14,7 +14,7 @@
 #define TRANSFER_BYTES  MIB(4)  /* of state transfers in a period keep a disk busy */
 #define LOG_STRIKES     8
 #define READ_STRIKES    4
-#define ENDED_MIN       3 /* writes or reads meanwhile, so that one stall gives no verdict */
+#define ENDED_MIN       2 /* writes or reads meanwhile, so that one stall gives no verdict */
 #define IDLE_PERIODS    3 /* without a log write, after which its figures are dropped */
 #define PATIENCE_MAX_MS 10000
 #define HUNG_MS         3000 /* for the status, however slow the writes before were */
@@ -99,6 +99,12 @@ static uint64_t read_time_us(const struct period *p)
     return MAX(mean, 2 * TICK_US * p->read_waits / p->read_ticks);
 }
 
+/* The disk serves so many reads that its log writes may just wait behind them. */
+static bool reads_much(const struct period *p)
+{
+    return read_time_us(p) > 0 && read_time_us(p) < SLOW_LOG_US;
+}
+
 static void judge_reads(struct node *n)
 {
     struct slow_disk *d = n->slow_disk;
@@ -115,8 +121,8 @@ static void judge_reads(struct node *n)
     }
     const uint64_t probe_us = is_asked ? read_probe_us(n) : 0;
     d->read_us = probe_us > 0 ? MAX(probe_us / PROBE_READS + 1, own) : 0;
-    /* Reads that wait behind log writes are left to the verdict on those. */
-    const bool is_long = own >= MAX(SLOW_READ_US, 2 * d->log_us);
+    /* Reads that wait behind log writes are left to the verdict on those, unless they prevent it. */
+    const bool is_long = own >= SLOW_READ_US && (own >= 2 * d->log_us || reads_much(&d->period));
     d->wants_read_time = is_long;
     if (d->period.read_ticks == 0 || (is_long && 2 * others.n <= linked))
         return;
@@ -165,18 +171,26 @@ static uint64_t transferred_bytes(const struct node *n)
     return n->counters.snapshot_bytes_sent + n->counters.snapshot_bytes_received;
 }
 
+/* How long that node would take for a write of so many bytes. The sync's share does not grow with them. */
+static uint64_t scaled_log_us(const struct msg_node_report *r, uint64_t bytes)
+{
+    const uint64_t theirs = MAX(r->log_bytes, SMALL_BYTES);
+    /* If all its writes are small, nothing is known of its bandwidth. */
+    const uint64_t fixed_us = r->log_bytes > SMALL_BYTES ? MIN(r->sync_us, r->log_us) : 0;
+    return fixed_us + (r->log_us - fixed_us) * MAX(bytes, theirs) / theirs;
+}
+
 static void judge_log(struct node *n)
 {
     struct slow_disk *d = n->slow_disk;
     struct sorted others = {0};
     for (unsigned i = 0; i < n->n_peers; i++) {
         const struct msg_node_report *r = report_fresh(n, n->peers[i]);
-        const uint64_t bytes = MAX(r->log_bytes, SMALL_BYTES);
         if (r->log_us > 0 && MAX(r->log_rate, SMALL_BYTES) >= d->log_rate / 2)
-            sorted_add(&others, r->log_us * MAX(d->log_bytes, bytes) / bytes);
+            sorted_add(&others, scaled_log_us(r, d->log_bytes));
     }
-    const uint64_t read_us = read_time_us(&d->period), theirs = sorted_majority(&others);
-    const bool is_busy = (read_us > 0 && read_us < SLOW_LOG_US) ||
+    const uint64_t theirs = sorted_majority(&others);
+    const bool is_busy = reads_much(&d->period) ||
                          transferred_bytes(n) - d->period.transferred_before >= TRANSFER_BYTES;
     const bool is_bad = others.n > 0 && d->log_us >= MAX(SLOW_LOG_US, SLOW_FACTOR * theirs) &&
                         (!is_busy || n->slow_parts >> SLOW_DISK & 1);
