@@ -87,12 +87,24 @@ static bool observe(struct group *g)
     return true;
 }
 
+static bool is_slow(const struct follower *f)
+{
+    return report_latest(f->peer)->m.unfit & UNFIT_SLOW;
+}
+
+/* A factor for time limits. A slow follower comes last, where no commit waits for it. Without the chain it would
+ * take half of the leader's link. */
+static uint64_t patience(const struct follower *f)
+{
+    return is_slow(f) ? 3 : 1;
+}
+
 static const char *follower_fault(const struct node *n, const struct follower *f)
 {
     const struct raft_progress_view *v = &f->view;
     if (!f->peer || !reroute_is_direct(f->peer) || f->peer->link->level < LEVEL_9)
         return "a follower has no direct link";
-    if (v->ticks_since_heard >= 4 * n->config.heartbeat_ticks)
+    if (v->ticks_since_heard >= patience(f) * 4 * n->config.heartbeat_ticks)
         return "a follower is silent";
     if (v->state != 'r' || v->suspect)
         return "a follower has lost entries";
@@ -100,15 +112,9 @@ static const char *follower_fault(const struct node *n, const struct follower *f
                                                                         : NULL;
 }
 
-static bool is_slow(const struct follower *f)
-{
-    return report_latest(f->peer)->m.unfit & UNFIT_SLOW;
-}
-
-/* A slow one gets more time, because without the chain it would take half of the leader's link. */
 static bool lags(const struct node *n, const struct follower *f)
 {
-    return n->now - f->goal_at > (is_slow(f) ? 3 : 1) * (uint64_t)n->config.election_ticks;
+    return n->now - f->goal_at > patience(f) * n->config.election_ticks;
 }
 
 static bool one_lags(const struct group *g)
@@ -173,6 +179,8 @@ static uint64_t middle_percent(struct group *g)
     const struct follower *middle = &c->followers[c->followers[1].view.id == c->middle];
     const struct congestion *link = &middle->peer->congestion;
     uint64_t rate;
+    if (is_slow(&c->followers[0]) || is_slow(&c->followers[1]))
+        return 100; /* commits would wait for the middle follower without the chain, too */
     if ((!link->is_full && middle->view.next > group_last_index(g)) ||
         !meter_add(&c->meter, link->delivered, CHAINED_TICKS, &rate))
         return 100;

@@ -7,7 +7,8 @@
  * only while that pays and all is well:
  *
  * - It has three voters and no learner, all at LEVEL_9, directly linked and up to date.
- * - The middle follower has no slow disk or link. The last one may, since no commit waits for it.
+ * - The middle follower has no slow disk or link. The last one may, since no commit waits for it. Then
+ *   the middle one's rate is not judged, for the leader has no better follower.
  * - They are in one zone, or in three.
  * - One or two sessions write in bulk. More of them keep all leaders' links busy anyway.
  * - Both of the leader's links have lately been full at once, at about 14 Mbit/s or more.
