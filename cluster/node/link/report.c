@@ -18,6 +18,11 @@ const struct report *report_latest(const struct peer *p)
     return peer_reports(p) && p->report.link == p->link->token ? &p->report : &none;
 }
 
+bool peer_has_bad_link(const struct peer *p)
+{
+    return report_latest(p)->slow_parts & SLOW_LINK_PARTS;
+}
+
 const struct msg_node_report *report_fresh(const struct node *n, const struct peer *p)
 {
     const struct report *r = report_latest(p);

@@ -31,8 +31,9 @@ struct report {
     struct slow_verdict verdicts[SLOW_PARTS];
 };
 
-/* p may be NULL in these three. The results are never NULL, but all zero if there is no such report. */
-bool peer_reports(const struct peer *p); /* it is linked, and knows the message */
+/* p may be NULL in these four. The results are never NULL, but all zero if there is no such report. */
+bool peer_reports(const struct peer *p);      /* it is linked, and knows the message */
+bool peer_has_bad_link(const struct peer *p); /* by its own verdict */
 const struct report *report_latest(const struct peer *p);
 const struct msg_node_report *report_fresh(const struct node *n, const struct peer *p);
 

@@ -205,7 +205,7 @@ void fitness_tick(struct node *n)
     n->shares_bad_link = false;
     for (unsigned i = 0; i < n->n_peers; i++) {
         const struct peer *p = n->peers[i];
-        if (report_latest(p)->slow_parts & SLOW_LINK_PARTS)
+        if (peer_has_bad_link(p))
             n->shares_bad_link |= !p->link->is_remote && !p->link->via;
     }
     if (!n->starting)

@@ -40,7 +40,7 @@ raft_id fitness_successor(const struct group *g);
 raft_id fitness_better_successor(const struct group *g);
 /* Begins a hand-over, and logs why. Errors: see raft_transfer. */
 NODISCARD int fitness_hand_over(struct group *g, raft_id to, const char *why);
-/* Large writes are to wait, so that the successor can catch up. */
+/* Large writes are to wait, or be refused as busy, so that the successor can catch up. */
 bool fitness_holds_writes(const struct group *g);
 
 /* Hands over what others should lead. Each tick, after all that may change a rank. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A replica's life: what it finds on disk at start, its clock, the requests it takes. */
 #include "cluster/node/link/peer.h"
+#include "cluster/node/flow/write_queue.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/member/admission.h"
 #include "cluster/node/member/clocks.h"
@@ -335,6 +336,16 @@ static void campaign_at_start(struct group *g)
     g->campaign_at = n->now + n->config.election_ticks / 4;
 }
 
+/* Such a voter may answer first, and then lose the next append. A thrifty leader would wait for a tick. */
+static bool some_voter_has_bad_link(const struct group *g)
+{
+    const struct raft_conf *conf = raft_get_conf(g->raft);
+    for (unsigned i = 0; i < conf->n_voters; i++)
+        if (peer_has_bad_link(peer_find(g->node, conf->voters[i])))
+            return true;
+    return false;
+}
+
 void group_tick(struct group *g)
 {
     refill_tick(g);
@@ -345,7 +356,8 @@ void group_tick(struct group *g)
     group_clock(g);
     raft_hold_back(g->raft, fitness_has_better(g, g->node->config.id));
     thrift_trial_tick(&g->trial);
-    raft_be_thrifty(g->raft, thrift_trial_way(&g->trial));
+    g->is_thrifty = thrift_trial_way(&g->trial) && !some_voter_has_bad_link(g);
+    raft_be_thrifty(g->raft, g->is_thrifty);
     if (!admission_is_pending(g->node))
         raft_tick(g->raft);
     if (beat_is_due(g->node))
@@ -468,6 +480,8 @@ int group_propose(struct group *g, enum kv_command cmd, struct bytes body, struc
     raft_term term;
     struct buf *data = kv_command(cmd, body);
     int err = group_is_full(g) ? -ERR_NO_SPACE : group_is_halted(g) ? -ERR_NOT_LEADER : 0;
+    if (err == 0 && body.n >= LARGE_WRITE_BYTES && fitness_holds_writes(g))
+        err = -ERR_BUSY; /* as during the hand-over itself */
     if (err == 0)
         err = raft_propose(g->raft, data, clocks_entry_time(g), &index, &term);
     buf_unref(data);
@@ -482,7 +496,7 @@ int group_propose(struct group *g, enum kv_command cmd, struct bytes body, struc
     if (!r)
         return 0;
     struct proposal *p = g_new0(struct proposal, 1);
-    *p = (struct proposal){index, term, r, n->env.mono_ns(n->env.ctx), thrift_trial_way(&g->trial)};
+    *p = (struct proposal){index, term, r, n->env.mono_ns(n->env.ctx), g->is_thrifty};
     g_queue_push_tail(&g->proposals, p);
     if (r->change)
         PARTS_CALL(g, proposed, r, index);

@@ -152,6 +152,7 @@ struct group {
     GQueue read_batches;  /* struct read_batch, in the order of their ctx */
     uint64_t last_read_ctx;
     struct thrift_trial trial;
+    bool is_thrifty; /* in this tick */
     struct cold_reads *cold_reads;
     struct wait_table *waits;
     struct session_clock *sessions;

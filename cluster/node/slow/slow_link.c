@@ -67,14 +67,9 @@ struct slow_link {
 
 /* --- tests ------------------------------------------------------------------------------------ */
 
-static bool has_bad_link(const struct peer *p)
-{
-    return report_latest(p)->slow_parts & SLOW_LINK_PARTS;
-}
-
 static bool can_witness(struct node *n, const struct test *t, const struct peer *p)
 {
-    if (!meter_covers(p) || has_bad_link(p))
+    if (!meter_covers(p) || peer_has_bad_link(p))
         return false;
     for (unsigned i = 0; i < t->n_witnesses; i++)
         if (peer_find(n, t->witnesses[i])->link->machine == p->link->machine)
@@ -274,8 +269,8 @@ static void look_at_rates(struct node *n)
     s->has[TO_NODE] = s->has[FROM_NODE] = false;
     for (unsigned i = 0; i < n->n_peers; i++) {
         const struct peer *p = n->peers[i];
-        s->has[TO_NODE] |= p->meter.stays_full && !has_bad_link(p);
-        s->has[FROM_NODE] |= report_fresh(n, p)->link_is_full && !has_bad_link(p);
+        s->has[TO_NODE] |= p->meter.stays_full && !peer_has_bad_link(p);
+        s->has[FROM_NODE] |= report_fresh(n, p)->link_is_full && !peer_has_bad_link(p);
     }
     for (unsigned i = 0; i < SYMPTOMS && test_may_begin(n, &s->rate_test); i++) {
         s->symptom = (s->symptom + 1) % SYMPTOMS; /* in turn, so that none hides another */
@@ -376,7 +371,7 @@ static void look_at_losses(struct node *n)
     unsigned loss = 0;
     for (unsigned i = 0; i < n->n_peers; i++) {
         const struct peer *p = n->peers[i];
-        if (!has_bad_link(p))
+        if (!peer_has_bad_link(p))
             loss = MAX(loss, MAX(p->meter.loss, report_fresh(n, p)->link_loss));
     }
     if (loss >= LOSS_MIN && test_may_begin(n, &n->slow_link->loss_test))

@@ -2,7 +2,6 @@
 /* One ranking decides who leads (member/fitness.h). tests/sim/slow_parts.c tests how a node is found slow. */
 #include "cluster/node/member/fitness.h"
 #include "cluster/node/slow/verdict.h"
-#include "cluster/raft/core.h"
 #include "tests/unit/node/refill_scene.h"
 
 static void slow_down(struct scene *s, unsigned id, enum slow_part part)
@@ -165,7 +164,7 @@ static bool is_ever_thrifty(struct scene *s)
     cluster_run(s->c, A_WHILE);
     for (unsigned i = 0; i < TRIAL_ROUND_TICKS; i++) {
         cluster_run(s->c, 1);
-        was |= replica(s, cluster_leader(s->c))->raft->thrifty;
+        was |= replica(s, cluster_leader(s->c))->is_thrifty;
     }
     return was;
 }
@@ -179,6 +178,24 @@ TEST(a_leader_withholds_no_entries_while_a_voter_has_a_lossy_link)
     cluster_destroy(s->c);
 }
 
+/* Write-back batches pass the write queue. */
+TEST(no_large_entry_enters_the_log_while_the_successor_of_a_slow_leader_catches_up)
+{
+    static const uint8_t batch[KIB(100)];
+    struct scene *s = three();
+    struct test_client *k = client_at_leader(s->c, ROLE_ADMIN);
+    const uint64_t session = client_open_session(k);
+    cluster_hold_syncs(s->c, s->a, true);
+    cluster_hold_syncs(s->c, s->b, true);
+    (void)client_ask_put(k, session, 1, "k", bytes_str("v"));
+    cluster_run(s->c, 1);
+    slow_down(s, s->leader, SLOW_DISK);
+    struct group *g = replica(s, s->leader);
+    assert_false(group_hands_over(g));
+    assert_int_equal(group_propose(g, KV_CMD_TXN, bytes_of(batch, sizeof(batch)), NULL), -ERR_BUSY);
+    cluster_destroy(s->c);
+}
+
 T_MAIN(T(a_slow_leader_hands_over_to_the_voter_that_is_not_slow),
        T(a_slow_leader_stays_beside_a_wrong_clock_and_a_drained_node),
        T(a_drained_leader_prefers_a_wrong_clock_to_a_full_disk),
@@ -189,4 +206,5 @@ T_MAIN(T(a_slow_leader_hands_over_to_the_voter_that_is_not_slow),
        T(a_leadership_is_not_moved_to_a_slow_node),
        T(a_follower_that_is_drained_or_has_a_slow_disk_sends_readers_to_the_leader),
        T(a_follower_with_a_slow_link_serves_reads),
-       T(a_leader_withholds_no_entries_while_a_voter_has_a_lossy_link))
+       T(a_leader_withholds_no_entries_while_a_voter_has_a_lossy_link),
+       T(no_large_entry_enters_the_log_while_the_successor_of_a_slow_leader_catches_up))
