@@ -20,7 +20,7 @@ struct drain {
     bool marked; /* the cluster has recorded it as drained */
     uint64_t deadline_ns;
     struct wait_report report;
-    GArray *backlogs; /* struct unready: the least that each node has lacked of some groups' logs */
+    GArray *trends; /* for unready_gains */
     /* As of the last survey. */
     enum outlook outlook; /* the worst of all groups */
     struct errmsg why;    /* of that group, unless it is safe */
@@ -132,31 +132,13 @@ static void judge(struct drain *d, const struct survey *s)
             d->silent = s->seen[i].answer->error ? s->seen[i].answer->msg : (struct errmsg){""};
 }
 
-/* A backlog also shrinks between two bursts of writes, so only a new minimum counts. */
-static bool backlog_shrinks(struct drain *d, const struct unready *u)
-{
-    for (guint i = 0; i < d->backlogs->len; i++) {
-        struct unready *least = &g_array_index(d->backlogs, struct unready, i);
-        if (least->node != u->node || memcmp(&least->groups, &u->groups, sizeof(u->groups)) != 0)
-            continue;
-        const bool shrinks = u->bytes_left < least->bytes_left;
-        least->bytes_left = MIN(least->bytes_left, u->bytes_left);
-        return shrinks;
-    }
-    g_array_append_val(d->backlogs, *u);
-    return false;
-}
-
 static bool some_replica_gains(struct drain *d, const struct survey *s)
 {
     g_autoptr(GArray) all = unready_find(&s->groups);
     bool gains = false;
     for (guint i = 0; i < all->len; i++) {
         const struct unready *u = &g_array_index(all, struct unready, i);
-        if (u->needed && u->state == REPLICA_BEHIND)
-            gains |= u->bytes_left > 0 && backlog_shrinks(d, u);
-        else
-            gains |= u->needed && u->seconds_left > 0;
+        gains |= u->needed && unready_gains(u, d->trends, clock_mono_ns() / 1000000000);
     }
     return gains;
 }
@@ -230,8 +212,8 @@ static unsigned await_guests(const struct drain *d)
 
 int drain_node(const struct ctl *ctl, struct client *c, uint32_t node, bool force)
 {
-    g_autoptr(GArray) backlogs = g_array_new(FALSE, FALSE, sizeof(struct unready));
-    struct drain d = {.ctl = ctl, .client = c, .node = node, .force = force, .backlogs = backlogs};
+    g_autoptr(GArray) trends = unready_trends_new();
+    struct drain d = {.ctl = ctl, .client = c, .node = node, .force = force, .trends = trends};
     set_deadline(&d);
     /* Without the right to drain, the nodes' refusal is the reason to give, and at once. */
     struct tls_ctx *tls = client_tls(c);

@@ -124,7 +124,8 @@ static void slow_parts_text(const struct survey *s, GString *out)
 {
     g_autoptr(GArray) notices = findings_new();
     g_autoptr(GArray) faults = findings_new();
-    health_slow(&(struct health_view){.nodes = s->nodes, .n = s->n}, notices, faults);
+    health_slow(&(struct health_view){.nodes = s->nodes, .n = s->n, .groups = &s->groups}, notices,
+                faults);
     for (guint i = 0; i < notices->len; i++)
         g_string_append_printf(out, "%s\n", g_array_index(notices, struct finding, i).text);
 }

@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 #include "cluster/base/proto/slow_part.h"
+#include "cluster/survey/health/redundancy.h"
 
 #define SLOW_LOG_MS 100
 /* A large write takes its time, above all while the stores write the same data. */
@@ -58,36 +59,58 @@ static bool logs_slowly(const struct status_node *n)
                SLOW_LOG_MS + status_counter(n->reply, "log_sync_bytes", 0) / SLOW_BYTES_PER_MS;
 }
 
-/* Without a verdict: the node is idle, or of an older release, or the others are slow, too. */
-static void judge_log(const struct health_view *v, const struct status_node *n, GArray *notices,
-                      GArray *rest)
+/* Whether some group has no majority without the slow disks, of which this node's is one. */
+static bool holds_up_a_group(const struct health_view *v, uint32_t node)
 {
-    struct slow_verdict verdict = {.part = SLOW_DISK, .own = log_us_of(n)};
-    unsigned faster = 0, slow = 0;
-    for (const struct status_node *other = v->nodes; other < v->nodes + v->n; other++) {
-        slow += logs_slowly(other);
-        if (log_us_of(other) == 0 || log_us_of(other) > verdict.own / SLOW_FACTOR ||
-            logs_slowly(other))
-            continue;
-        faster++;
-        verdict.others = MAX(verdict.others, log_us_of(other));
+    for (guint i = 0; i < v->groups->all->len; i++) {
+        const struct group_view *g = &g_array_index(v->groups->all, struct group_view, i);
+        struct replica_view all[NODES_MAX];
+        const unsigned n = redundancy_members(v->groups, g, all);
+        unsigned slow = 0;
+        bool is_among = false;
+        for (const struct replica_view *r = all; r < all + n; r++)
+            if (r->answers && replica_votes(&r->is) &&
+                logs_slowly(status_node(v->groups, r->is.node))) {
+                slow++;
+                is_among |= r->is.node == node;
+            }
+        if (is_among && 2 * slow >= g->status->n_voters && status_group_in_use(v->groups, g->gid))
+            return true;
     }
-    if (faster > 0 && 2 * slow <= v->n)
-        add_notice(notices, n->node, &verdict, "");
-    else
+    return false;
+}
+
+/* The longest log write among the nodes that are much faster than n; 0: there is none. */
+static uint64_t faster_log_us(const struct health_view *v, const struct status_node *n)
+{
+    uint64_t longest = 0;
+    for (const struct status_node *other = v->nodes; other < v->nodes + v->n; other++)
+        if (log_us_of(other) <= log_us_of(n) / SLOW_FACTOR && !logs_slowly(other))
+            longest = MAX(longest, log_us_of(other));
+    return longest;
+}
+
+static void judge_part(const struct health_view *v, const struct status_node *n,
+                       enum slow_part part, GArray *notices, GArray *rest)
+{
+    const struct slow_verdict verdict = find_verdict(v, n, part);
+    /* For a node without a verdict, which may be idle, or of an older release. */
+    const struct slow_verdict log = {
+        .part = SLOW_DISK, .own = log_us_of(n), .others = faster_log_us(v, n)};
+    const bool log_is_slow = part == SLOW_DISK && logs_slowly(n);
+    if (log_is_slow && (holds_up_a_group(v, n->node) || (verdict.own == 0 && log.others == 0)))
         findings_add(rest, HEALTH_DEGRADED, "slow-disk", n->node,
                      "n%u: its disk takes %" PRIu64 " ms for a log write; check the disk", n->node,
-                     verdict.own / 1000);
+                     log.own / 1000);
+    else if (verdict.own > 0)
+        add_notice(notices, n->node, &verdict, ". Meanwhile it lets other nodes lead");
+    else if (log_is_slow)
+        add_notice(notices, n->node, &log, "");
 }
 
 void health_slow(const struct health_view *v, GArray *notices, GArray *rest)
 {
     for (const struct status_node *n = v->nodes; n < v->nodes + v->n; n++)
-        for (enum slow_part part = 0; part < SLOW_PARTS; part++) {
-            const struct slow_verdict verdict = find_verdict(v, n, part);
-            if (verdict.own > 0)
-                add_notice(notices, n->node, &verdict, ". Meanwhile it lets other nodes lead");
-            else if (part == SLOW_DISK && logs_slowly(n))
-                judge_log(v, n, notices, rest);
-        }
+        for (enum slow_part part = 0; part < SLOW_PARTS; part++)
+            judge_part(v, n, part, notices, rest);
 }

@@ -35,6 +35,10 @@ GArray *unready_find(const struct status_groups *g);
 /* A sentence that begins with the node, without a line break. */
 void unready_describe(const struct unready *u, GString *out);
 
+/* Whether it gains on the writers. Call it after each of a series of surveys, which `trends` remembers. */
+bool unready_gains(const struct unready *u, GArray *trends, uint64_t now_s);
+GArray *unready_trends_new(void);
+
 /* ", about 3 min left"; 0: unknown. */
 void append_time_left(uint64_t s, GString *out);
 

@@ -502,6 +502,29 @@ TEST(slow_disks_are_a_fault_if_some_group_has_no_majority_without_them)
               "n3: its disk takes 250 ms for a log write; check the disk\n");
 }
 
+static bool gains(GArray *trends, unsigned at_s, uint64_t mib_left)
+{
+    const struct unready u = {
+        .node = 3, .state = REPLICA_BEHIND, .bytes_left = MIB(mib_left), .seconds_left = 9};
+    return unready_gains(&u, trends, at_s);
+}
+
+TEST(a_backlog_that_shrinks_only_between_bursts_is_no_gain)
+{
+    g_autoptr(GArray) trends = unready_trends_new();
+    for (unsigned s = 0; s < 120; s++)
+        assert_false(gains(trends, s, 50 + s + (s % 5 == 1 ? 100 : 0)));
+}
+
+TEST(a_backlog_that_shrinks_after_a_copy_is_a_gain_although_it_was_smaller_before)
+{
+    g_autoptr(GArray) trends = unready_trends_new();
+    for (unsigned s = 0; s < 30; s++)
+        assert_false(gains(trends, s, 50 + 30 * s));
+    for (unsigned s = 30; s < 120; s++)
+        assert_true(gains(trends, s, 1000 - s) || s < 45);
+}
+
 T_MAIN(T(one_node_alone_is_well_and_so_are_three_and_more), T(two_nodes_are_not_well),
        T(two_voters_beside_a_learner_are_not_well),
        T(a_snapshot_is_shown_with_its_progress_and_then_its_effect_in_one_line),
@@ -528,4 +551,6 @@ T_MAIN(T(one_node_alone_is_well_and_so_are_three_and_more), T(two_nodes_are_not_
        T(no_election_is_promised_with_one_node_down_and_another_full),
        T(two_of_five_may_go_only_if_the_other_three_count),
        T(no_replacement_is_advised_in_the_moment_after_a_majority_has_died),
-       T(slow_disks_are_a_fault_if_some_group_has_no_majority_without_them))
+       T(slow_disks_are_a_fault_if_some_group_has_no_majority_without_them),
+       T(a_backlog_that_shrinks_only_between_bursts_is_no_gain),
+       T(a_backlog_that_shrinks_after_a_copy_is_a_gain_although_it_was_smaller_before))
