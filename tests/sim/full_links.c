@@ -241,7 +241,7 @@ static void a_writer_regains_its_rate_after_the_followers_have_moved_away(struct
         sim_node(s, id)->distance = id == host_leader(s) ? 0 : MS(170);
     pass(s, SEC(24));
     begin_watch(s);
-    pass(s, SEC(3));
+    pass(s, SEC(8)); /* the end of a chain costs up to three of them */
     expect_percent_of_rate(s, 40);
 }
 
