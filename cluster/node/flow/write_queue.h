@@ -15,7 +15,6 @@
 #include "cluster/node/link/conn.h"
 #include "cluster/node/replica/group.h"
 
-#define LARGE_WRITE_BYTES     KIB(64)
 #define WRITE_QUEUE_BYTES_MAX MIB(96) /* of all groups of a node */
 #define WRITE_QUEUED          1
 

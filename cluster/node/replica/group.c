@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A replica's life: what it finds on disk at start, its clock, the requests it takes. */
 #include "cluster/node/link/peer.h"
-#include "cluster/node/flow/write_queue.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/member/admission.h"
 #include "cluster/node/member/clocks.h"

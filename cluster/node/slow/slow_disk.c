@@ -8,7 +8,8 @@
 
 #define TICK_US         (TICK_MS * UINT64_C(1000))
 #define SLOW_LOG_US     50000
-#define SLOW_READ_US    15000   /* more than the seek of a hard disk */
+#define SLOW_READ_US    15000           /* more than the seek of a hard disk */
+#define BUSY_READ_US    UINT64_C(50000) /* a stream of shorter reads explains slow log writes */
 #define SMALL_BYTES     KIB(64) /* the time of a smaller write does not depend on its size */
 #define PROBE_READS     2       /* large ones, in a probe */
 #define TRANSFER_BYTES  MIB(4)  /* of state transfers in a period keep a disk busy */
@@ -99,12 +100,6 @@ static uint64_t read_time_us(const struct period *p)
     return MAX(mean, 2 * TICK_US * p->read_waits / p->read_ticks);
 }
 
-/* The disk serves so many reads that its log writes may just wait behind them. */
-static bool reads_much(const struct period *p)
-{
-    return read_time_us(p) > 0 && read_time_us(p) < SLOW_LOG_US;
-}
-
 static void judge_reads(struct node *n)
 {
     struct slow_disk *d = n->slow_disk;
@@ -121,8 +116,9 @@ static void judge_reads(struct node *n)
     }
     const uint64_t probe_us = is_asked ? read_probe_us(n) : 0;
     d->read_us = probe_us > 0 ? MAX(probe_us / PROBE_READS + 1, own) : 0;
-    /* Reads that wait behind log writes are left to the verdict on those, unless they prevent it. */
-    const bool is_long = own >= SLOW_READ_US && (own >= 2 * d->log_us || reads_much(&d->period));
+    /* Reads that may wait behind log writes are left to the verdict on those, unless they are nearly short enough to
+     * prevent that one. */
+    const bool is_long = own >= SLOW_READ_US && (own >= 2 * d->log_us || own < 2 * BUSY_READ_US);
     d->wants_read_time = is_long;
     if (d->period.read_ticks == 0 || (is_long && 2 * others.n <= linked))
         return;
@@ -189,8 +185,8 @@ static void judge_log(struct node *n)
         if (r->log_us > 0 && MAX(r->log_rate, SMALL_BYTES) >= d->log_rate / 2)
             sorted_add(&others, scaled_log_us(r, d->log_bytes));
     }
-    const uint64_t theirs = sorted_majority(&others);
-    const bool is_busy = reads_much(&d->period) ||
+    const uint64_t read_us = read_time_us(&d->period), theirs = sorted_majority(&others);
+    const bool is_busy = (read_us > 0 && read_us < BUSY_READ_US) ||
                          transferred_bytes(n) - d->period.transferred_before >= TRANSFER_BYTES;
     const bool is_bad = others.n > 0 && d->log_us >= MAX(SLOW_LOG_US, SLOW_FACTOR * theirs) &&
                         (!is_busy || n->slow_parts >> SLOW_DISK & 1);

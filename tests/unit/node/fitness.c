@@ -196,6 +196,18 @@ TEST(no_large_entry_enters_the_log_while_the_successor_of_a_slow_leader_catches_
     cluster_destroy(s->c);
 }
 
+TEST(a_slow_leader_stays_once_an_older_release_has_handed_back)
+{
+    struct cluster_options o = options(3);
+    o.level_max = LEVEL_9;
+    struct scene *s = scene_of(o);
+    const raft_term term = term_of(s);
+    slow_down(s, s->leader, SLOW_DISK);
+    EVENTUALLY(s->c, cluster_leader(s->c) == s->a || cluster_leader(s->c) == s->b);
+    T_OK(fitness_hand_over(replica(s, cluster_leader(s->c)), s->leader, "disk nearly full"));
+    ends_with(s, s->leader, term + 2);
+}
+
 T_MAIN(T(a_slow_leader_hands_over_to_the_voter_that_is_not_slow),
        T(a_slow_leader_stays_beside_a_wrong_clock_and_a_drained_node),
        T(a_drained_leader_prefers_a_wrong_clock_to_a_full_disk),
@@ -207,4 +219,5 @@ T_MAIN(T(a_slow_leader_hands_over_to_the_voter_that_is_not_slow),
        T(a_follower_that_is_drained_or_has_a_slow_disk_sends_readers_to_the_leader),
        T(a_follower_with_a_slow_link_serves_reads),
        T(a_leader_withholds_no_entries_while_a_voter_has_a_lossy_link),
-       T(no_large_entry_enters_the_log_while_the_successor_of_a_slow_leader_catches_up))
+       T(no_large_entry_enters_the_log_while_the_successor_of_a_slow_leader_catches_up),
+       T(a_slow_leader_stays_once_an_older_release_has_handed_back))
