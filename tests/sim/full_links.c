@@ -145,7 +145,7 @@ static void limit_disks(struct sim *s, unsigned only)
 static void run_one(struct sim *s, unsigned machine, unsigned least_percent)
 {
     one_writes(s, machine);
-    pass(s, SEC(3));
+    pass(s, SEC(5)); /* at first, the nodes' tests of their links take up to half a second of it */
     expect_stable(s, least_percent);
 }
 
