@@ -61,7 +61,7 @@ bool meter_blames_peer(const struct node *n, const struct peer *p)
     bool is_alone = p->meter.stays_full;
     for (unsigned i = 0; p->meter.stays_full && i < n->n_peers; i++) {
         const struct link_meter *other = &n->peers[i]->meter;
-        if (other->rate > 3 * p->meter.rate)
+        if (2 * other->rate > 5 * p->meter.rate)
             return true;
         is_alone &= other == &p->meter || other->fullness == 0;
     }
