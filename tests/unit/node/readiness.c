@@ -122,8 +122,34 @@ TEST(a_snapshot_is_reported_with_its_size_and_the_rate_at_which_it_goes)
     cluster_destroy(p.c);
 }
 
+static bool passes_one_large_frame(void *ctx, unsigned from, unsigned to, const struct frame *f)
+{
+    unsigned *large = ctx;
+    return f->body.n < VALUE_BYTES || ++*large == 1;
+}
+
+/* Nothing commits meanwhile, and health must say so. */
+TEST(a_follower_for_which_a_new_leader_waits_is_behind)
+{
+    struct play p = begin();
+    cluster_kill(p.c, p.follower);
+    write_values(&p, 12);
+    cluster_run(p.c, 2 * ELECTION_TICKS);
+    cluster_kill(p.c, p.leader);
+    p.leader = 1 + 2 + 3 - p.leader - p.follower;
+    unsigned large = 0;
+    p.c->watch_ctx = &large;
+    p.c->watch = passes_one_large_frame;
+    cluster_start(p.c, p.follower);
+    EVENTUALLY(p.c, cluster_status(p.c, p.leader).role == RAFT_LEADER);
+    EVENTUALLY(p.c, seen(&p).state == REPLICA_BEHIND);
+    assert_int_equal(cluster_leader(p.c), 0);
+    cluster_destroy(p.c);
+}
+
 T_MAIN(T(a_follower_that_keeps_up_is_ready_at_every_moment),
        T(a_follower_is_down_as_soon_as_its_connection_is_gone),
        T(a_follower_whose_disk_hangs_is_behind_after_an_election_time_out_and_knows_why),
        T(a_follower_that_returns_is_not_ready_before_it_has_what_it_missed),
-       T(a_snapshot_is_reported_with_its_size_and_the_rate_at_which_it_goes))
+       T(a_snapshot_is_reported_with_its_size_and_the_rate_at_which_it_goes),
+       T(a_follower_for_which_a_new_leader_waits_is_behind))
