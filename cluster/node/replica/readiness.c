@@ -98,7 +98,7 @@ static enum replica_state member_state(const struct group *g, const struct raft_
                                                                   : REPLICA_SNAPSHOT;
     if (v->suspect)
         return REPLICA_SUSPECT;
-    if (!g->leading || v->match == 0)
+    if (v->match == 0 || (!g->leading && v->match >= due_index(g)))
         return REPLICA_CONNECTING;
     return v->match < MAX(due_index(g), l ? l->floor : 0) ? REPLICA_BEHIND : REPLICA_READY;
 }
