@@ -227,9 +227,10 @@ uint64_t slow_disk_sync_ns(const struct group *g)
     return 1000 * MAX(g->node->slow_disk->sync_us, others);
 }
 
+/* An entry also waits for the write before its own. */
 static unsigned patience_ticks(uint64_t usual_us)
 {
-    return (unsigned)TICKS(MIN(SLOW_FACTOR * usual_us / 1000, PATIENCE_MAX_MS));
+    return (unsigned)TICKS(MIN((SLOW_FACTOR + 1) * usual_us / 1000, PATIENCE_MAX_MS));
 }
 
 /* A successor would need a majority without this node. */
