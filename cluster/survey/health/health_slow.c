@@ -9,6 +9,9 @@
 /* A large write takes its time, above all while the stores write the same data. */
 #define SLOW_BYTES_PER_MS 2000
 
+#define LETS_LEAD    ". Meanwhile it lets other nodes lead"
+#define DRAIN_ADVICE "; to move its guests and tasks too: raftfsctl node drain"
+
 static uint64_t counter_of(const struct status_node *n, const char *prefix, enum slow_part part,
                            const char *suffix)
 {
@@ -103,7 +106,8 @@ static void judge_part(const struct health_view *v, const struct status_node *n,
                      "n%u: its disk takes %" PRIu64 " ms for a log write; check the disk", n->node,
                      log.own / 1000);
     else if (verdict.own > 0)
-        add_notice(notices, n->node, &verdict, ". Meanwhile it lets other nodes lead");
+        add_notice(notices, n->node, &verdict,
+                   SLOW_DISK_PARTS >> part & 1 ? LETS_LEAD : LETS_LEAD DRAIN_ADVICE);
     else if (log_is_slow)
         add_notice(notices, n->node, &log, "");
 }

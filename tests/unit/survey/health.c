@@ -235,7 +235,8 @@ TEST(two_slow_disks_of_three_make_the_cluster_degraded)
 
 #define HAS_A_BAD_CABLE                                                                            \
     ": its network link carries only 10 Mbit/s, against 80 Mbit/s or more between other nodes; "   \
-    "check its cable, network card and switch port. Meanwhile it lets other nodes lead\n"
+    "check its cable, network card and switch port. Meanwhile it lets other nodes lead"            \
+    "; to move its guests and tasks too: raftfsctl node drain\n"
 
 TEST(a_slow_link_is_a_notice_with_both_figures)
 {
