@@ -146,8 +146,10 @@ int write_queue_admit(struct group *g, struct conn *c, uint64_t id, const struct
     if (body.n < LARGE_WRITE_BYTES)
         return 0;
     chain_note_writer(g, t->client, c->machine);
-    /* The batches of a delegation have an order, and a recall may wait for them. */
-    if (n->again_queued || delegation_is_used(t) ||
+    /* The batches of a delegation have an order, and a recall may wait for them. So they are never queued. */
+    if (delegation_is_used(t))
+        return fitness_holds_writes(g) ? -ERR_BUSY : 0;
+    if (n->again_queued ||
         (q->waiting.length == 0 && !is_held(g) && delay_window_is_open(&q->window, q->in_flight)))
         return 0;
     struct queued_write w = {

@@ -15,13 +15,14 @@
 #include "cluster/node/link/conn.h"
 #include "cluster/node/replica/group.h"
 
+#define LARGE_WRITE_BYTES     KIB(64)
 #define WRITE_QUEUE_BYTES_MAX MIB(96) /* of all groups of a node */
 #define WRITE_QUEUED          1
 
 extern const struct replica_part write_queue_part;
 
 /* For a leader; t is decoded from body. 0: the write goes on now. WRITE_QUEUED: it waits, in place of an
- * earlier copy if there is one. -ERR_BUSY: too much waits. */
+ * earlier copy if there is one. -ERR_BUSY: too much waits, or it is a write-back batch that would delay a hand-over. */
 NODISCARD int write_queue_admit(struct group *g, struct conn *c, uint64_t id,
                                 const struct msg_txn *t, struct bytes body);
 /* Serves the writes whose turn has come. Call it before a round collects: one may belong to another

@@ -479,8 +479,6 @@ int group_propose(struct group *g, enum kv_command cmd, struct bytes body, struc
     raft_term term;
     struct buf *data = kv_command(cmd, body);
     int err = group_is_full(g) ? -ERR_NO_SPACE : group_is_halted(g) ? -ERR_NOT_LEADER : 0;
-    if (err == 0 && body.n >= LARGE_WRITE_BYTES && fitness_holds_writes(g))
-        err = -ERR_BUSY; /* as during the hand-over itself */
     if (err == 0)
         err = raft_propose(g->raft, data, clocks_entry_time(g), &index, &term);
     buf_unref(data);

@@ -24,8 +24,6 @@
 #include "cluster/node/replica/state.h"
 #include "cluster/node/replica/thrift_trial.h"
 
-#define LARGE_WRITE_BYTES KIB(64) /* smaller ones pass all flow control (flow/write_queue.h) */
-
 struct wait_table;
 struct cold_reads;
 struct snap_recv;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* One ranking decides who leads (member/fitness.h). tests/sim/slow_parts.c tests how a node is found slow. */
+#include "cluster/node/flow/write_queue.h"
 #include "cluster/node/member/fitness.h"
 #include "cluster/node/slow/verdict.h"
 #include "tests/unit/node/refill_scene.h"
@@ -178,8 +179,7 @@ TEST(a_leader_withholds_no_entries_while_a_voter_has_a_lossy_link)
     cluster_destroy(s->c);
 }
 
-/* Write-back batches pass the write queue. */
-TEST(no_large_entry_enters_the_log_while_the_successor_of_a_slow_leader_catches_up)
+TEST(no_large_batch_enters_the_log_while_the_successor_of_a_slow_leader_catches_up)
 {
     static const uint8_t batch[KIB(100)];
     struct scene *s = three();
@@ -192,7 +192,10 @@ TEST(no_large_entry_enters_the_log_while_the_successor_of_a_slow_leader_catches_
     slow_down(s, s->leader, SLOW_DISK);
     struct group *g = replica(s, s->leader);
     assert_false(group_hands_over(g));
-    assert_int_equal(group_propose(g, KV_CMD_TXN, bytes_of(batch, sizeof(batch)), NULL), -ERR_BUSY);
+    const struct msg_txn t = {
+        .n_writes = 1, .n_compares = 1, .compares = &(struct kv_compare){.op = KV_DELEGATED}};
+    assert_int_equal(write_queue_admit(g, &(struct conn){0}, 1, &t, bytes_of(batch, sizeof(batch))),
+                     -ERR_BUSY);
     cluster_destroy(s->c);
 }
 
@@ -219,5 +222,5 @@ T_MAIN(T(a_slow_leader_hands_over_to_the_voter_that_is_not_slow),
        T(a_follower_that_is_drained_or_has_a_slow_disk_sends_readers_to_the_leader),
        T(a_follower_with_a_slow_link_serves_reads),
        T(a_leader_withholds_no_entries_while_a_voter_has_a_lossy_link),
-       T(no_large_entry_enters_the_log_while_the_successor_of_a_slow_leader_catches_up),
+       T(no_large_batch_enters_the_log_while_the_successor_of_a_slow_leader_catches_up),
        T(a_slow_leader_stays_once_an_older_release_has_handed_back))
