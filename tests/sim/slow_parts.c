@@ -270,6 +270,12 @@ static void nothing_changes_if_a_client_has(struct sim *s, const struct script *
     expect_no_term_for(s, NOTICE);
 }
 
+static void one_stalled_sync_condemns_no_disk(struct sim *s, const struct script *c)
+{
+    sim_node(s, victim(s, c))->disk->hung_until = s->now + SEC(6);
+    expect_no_term_for(s, NOTICE);
+}
+
 static void a_distant_leader_is_not_slow(struct sim *s, const struct script *c)
 {
     set_parts(s, victim(s, c), &a_long_distance);
@@ -462,6 +468,7 @@ static const struct script scripts[] = {
     {WITH(nothing_changes_if_all_nodes_have, some_loss)},
     {WITH(nothing_changes_if_a_client_has, a_slow_link)},
     {WITH(nothing_changes_if_a_client_has, a_lossy_link)},
+    {PLAY(one_stalled_sync_condemns_no_disk), .at_follower = true},
     {PLAY(a_distant_leader_is_not_slow)},
     {PLAY(a_distant_follower_is_not_slow), .at_follower = true},
     {PLAY(hot_reads_condemn_no_sound_disk)},

@@ -15,7 +15,7 @@
 #define TRANSFER_BYTES  MIB(4)  /* of state transfers in a period keep a disk busy */
 #define LOG_STRIKES     8
 #define READ_STRIKES    4
-#define ENDED_MIN       2 /* writes or reads meanwhile, so that one stall gives no verdict */
+#define ENDED_MIN       2 /* so that one stalled write gives no verdict */
 #define IDLE_PERIODS    3 /* without a log write, after which its figures are dropped */
 #define PATIENCE_MAX_MS 10000
 #define HUNG_MS         3000 /* for the status, however slow the writes before were */
@@ -29,7 +29,7 @@ struct period {
 
 struct strikes {
     unsigned count; /* bad periods less good ones */
-    uint64_t ended; /* writes or reads since it was 0 */
+    unsigned ended; /* the bad periods since it was 0 in which a write or read has ended */
 };
 
 struct slow_disk {
@@ -70,7 +70,7 @@ static bool strike(struct strikes *s, bool is_bad, uint64_t ended, unsigned limi
         s->count += s->count < limit;
     else
         s->count -= s->count > 0;
-    s->ended = s->count > 0 ? s->ended + ended : 0;
+    s->ended = s->count > 0 ? MIN(s->ended + (is_bad && ended > 0), ENDED_MIN) : 0;
     return s->count == limit && s->ended >= ENDED_MIN;
 }
 
