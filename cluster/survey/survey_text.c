@@ -122,12 +122,12 @@ static void saturation_text(const struct status_node *n, GString *out)
 
 static void slow_parts_text(const struct survey *s, GString *out)
 {
-    g_autoptr(GArray) notices = findings_new();
-    g_autoptr(GArray) faults = findings_new();
-    health_slow(&(struct health_view){.nodes = s->nodes, .n = s->n, .groups = &s->groups}, notices,
-                faults);
-    for (guint i = 0; i < notices->len; i++)
-        g_string_append_printf(out, "%s\n", g_array_index(notices, struct finding, i).text);
+    const struct health_view v = {
+        .nodes = s->nodes, .n = s->n, .groups = &s->groups, .members = &s->members.reply};
+    g_autoptr(GArray) all = findings_new();
+    health_slow(&v, all, all);
+    for (guint i = 0; i < all->len; i++)
+        g_string_append_printf(out, "%s\n", g_array_index(all, struct finding, i).text);
 }
 
 void survey_text(const struct survey *s, GString *out)

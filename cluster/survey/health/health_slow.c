@@ -9,9 +9,6 @@
 /* A large write takes its time, above all while the stores write the same data. */
 #define SLOW_BYTES_PER_MS 2000
 
-#define LETS_LEAD    ". Meanwhile it lets other nodes lead"
-#define DRAIN_ADVICE "; to move its guests and tasks too: raftfsctl node drain"
-
 static uint64_t counter_of(const struct status_node *n, const char *prefix, enum slow_part part,
                            const char *suffix)
 {
@@ -41,13 +38,12 @@ static struct slow_verdict find_verdict(const struct health_view *v, const struc
     return found;
 }
 
-static void add_notice(GArray *notices, uint32_t node, const struct slow_verdict *verdict,
-                       const char *effect)
+static void add_verdict(GArray *findings, enum health how, uint32_t node,
+                        const struct slow_verdict *verdict, const char *effect)
 {
     g_autofree char *text = slow_verdict_text(verdict);
-    findings_add(notices, HEALTH_WELL,
-                 SLOW_DISK_PARTS >> verdict->part & 1 ? "slow-disk" : "slow-link", node,
-                 "n%u: %s%s", node, text, effect);
+    findings_add(findings, how, SLOW_DISK_PARTS >> verdict->part & 1 ? "slow-disk" : "slow-link",
+                 node, "n%u: %s%s", node, text, effect);
 }
 
 static uint64_t log_us_of(const struct status_node *n)
@@ -62,7 +58,7 @@ static bool logs_slowly(const struct status_node *n)
                SLOW_LOG_MS + status_counter(n->reply, "log_sync_bytes", 0) / SLOW_BYTES_PER_MS;
 }
 
-/* Whether some group has no majority without the slow disks, of which this node's is one. */
+/* Whether half of some group's voters have slow disks, and this node is one of them. */
 static bool holds_up_a_group(const struct health_view *v, uint32_t node)
 {
     for (guint i = 0; i < v->groups->all->len; i++) {
@@ -93,6 +89,14 @@ static uint64_t faster_log_us(const struct health_view *v, const struct status_n
     return longest;
 }
 
+static const char *effect_of(const struct health_view *v, uint32_t node, enum slow_part part)
+{
+    if (SLOW_DISK_PARTS >> part & 1 || member_roles(v->members, node) & MEMBER_DRAINED)
+        return ". Meanwhile it lets other nodes lead";
+    return ". Meanwhile it lets other nodes lead; to move its guests and tasks too: raftfsctl node "
+           "drain";
+}
+
 static void judge_part(const struct health_view *v, const struct status_node *n,
                        enum slow_part part, GArray *notices, GArray *rest)
 {
@@ -101,15 +105,17 @@ static void judge_part(const struct health_view *v, const struct status_node *n,
     const struct slow_verdict log = {
         .part = SLOW_DISK, .own = log_us_of(n), .others = faster_log_us(v, n)};
     const bool log_is_slow = part == SLOW_DISK && logs_slowly(n);
-    if (log_is_slow && (holds_up_a_group(v, n->node) || (verdict.own == 0 && log.others == 0)))
+    const bool holds_up = log_is_slow && holds_up_a_group(v, n->node);
+    if (verdict.own > 0 && holds_up)
+        add_verdict(rest, HEALTH_DEGRADED, n->node, &verdict, "");
+    else if (verdict.own > 0)
+        add_verdict(notices, HEALTH_WELL, n->node, &verdict, effect_of(v, n->node, part));
+    else if (log_is_slow && !holds_up && log.others > 0)
+        add_verdict(notices, HEALTH_WELL, n->node, &log, "");
+    else if (log_is_slow)
         findings_add(rest, HEALTH_DEGRADED, "slow-disk", n->node,
                      "n%u: its disk takes %" PRIu64 " ms for a log write; check the disk", n->node,
                      log.own / 1000);
-    else if (verdict.own > 0)
-        add_notice(notices, n->node, &verdict,
-                   SLOW_DISK_PARTS >> part & 1 ? LETS_LEAD : LETS_LEAD DRAIN_ADVICE);
-    else if (log_is_slow)
-        add_notice(notices, n->node, &log, "");
 }
 
 void health_slow(const struct health_view *v, GArray *notices, GArray *rest)

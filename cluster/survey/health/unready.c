@@ -207,14 +207,14 @@ void unready_json(const struct status_groups *g, struct json *j)
 
 /* --- trends ----------------------------------------------------------------------------------- */
 
-#define TREND_PERIOD_S 10
+#define TREND_GRACE_S 60
 
 /* The least that a node has lacked of some groups' logs. */
 struct trend {
     uint32_t node;
     struct gid_list groups;
-    uint64_t least, least_before; /* bytes, in this period and the one before */
-    uint64_t began_s;             /* this period */
+    uint64_t least; /* bytes */
+    uint64_t began_s;
 };
 
 GArray *unready_trends_new(void)
@@ -222,7 +222,8 @@ GArray *unready_trends_new(void)
     return g_array_new(FALSE, FALSE, sizeof(struct trend));
 }
 
-/* A backlog also shrinks between two bursts of writes, so only its minima are compared. */
+/* A backlog also shrinks between two bursts of writes, so only a new minimum counts. But at first, a copy
+ * that is still running may raise the minimum. */
 bool unready_gains(const struct unready *u, GArray *trends, uint64_t now_s)
 {
     if (u->state != REPLICA_BEHIND || u->bytes_left == 0)
@@ -231,16 +232,12 @@ bool unready_gains(const struct unready *u, GArray *trends, uint64_t now_s)
         struct trend *t = &g_array_index(trends, struct trend, i);
         if (t->node != u->node || memcmp(&t->groups, &u->groups, sizeof(u->groups)) != 0)
             continue;
-        const bool gains = u->bytes_left < MIN(t->least, t->least_before);
-        if (now_s - t->began_s >= TREND_PERIOD_S) {
-            t->least_before = t->least;
-            t->least = UINT64_MAX;
-            t->began_s = now_s;
-        }
-        t->least = MIN(t->least, u->bytes_left);
+        const bool gains = u->bytes_left < t->least;
+        if (gains || now_s - t->began_s < TREND_GRACE_S)
+            t->least = u->bytes_left;
         return gains;
     }
-    const struct trend first = {u->node, u->groups, u->bytes_left, u->bytes_left, now_s};
+    const struct trend first = {u->node, u->groups, u->bytes_left, now_s};
     g_array_append_val(trends, first);
     return false;
 }

@@ -509,11 +509,11 @@ static bool gains(GArray *trends, unsigned at_s, uint64_t mib_left)
     return unready_gains(&u, trends, at_s);
 }
 
-TEST(a_backlog_that_shrinks_only_between_bursts_is_no_gain)
+TEST(a_backlog_that_shrinks_only_between_bursts_is_no_gain_for_long)
 {
     g_autoptr(GArray) trends = unready_trends_new();
-    for (unsigned s = 0; s < 120; s++)
-        assert_false(gains(trends, s, 50 + s + (s % 5 == 1 ? 100 : 0)));
+    for (unsigned s = 0; s < 600; s++)
+        assert_true(!gains(trends, s, 100 * (s / 40 + 1) - s) || s < 80);
 }
 
 TEST(a_backlog_that_shrinks_after_a_copy_is_a_gain_although_it_was_smaller_before)
@@ -522,7 +522,7 @@ TEST(a_backlog_that_shrinks_after_a_copy_is_a_gain_although_it_was_smaller_befor
     for (unsigned s = 0; s < 30; s++)
         assert_false(gains(trends, s, 50 + 30 * s));
     for (unsigned s = 30; s < 120; s++)
-        assert_true(gains(trends, s, 1000 - s) || s < 45);
+        assert_true(gains(trends, s, 1000 - s) || s == 30);
 }
 
 T_MAIN(T(one_node_alone_is_well_and_so_are_three_and_more), T(two_nodes_are_not_well),
@@ -552,5 +552,5 @@ T_MAIN(T(one_node_alone_is_well_and_so_are_three_and_more), T(two_nodes_are_not_
        T(two_of_five_may_go_only_if_the_other_three_count),
        T(no_replacement_is_advised_in_the_moment_after_a_majority_has_died),
        T(slow_disks_are_a_fault_if_some_group_has_no_majority_without_them),
-       T(a_backlog_that_shrinks_only_between_bursts_is_no_gain),
+       T(a_backlog_that_shrinks_only_between_bursts_is_no_gain_for_long),
        T(a_backlog_that_shrinks_after_a_copy_is_a_gain_although_it_was_smaller_before))
