@@ -15,7 +15,6 @@
 #define TRANSFER_BYTES  MIB(4)  /* of state transfers in a period keep a disk busy */
 #define LOG_STRIKES     8
 #define READ_STRIKES    4
-#define ENDED_MIN       2 /* so that one stalled write gives no verdict */
 #define IDLE_PERIODS    3 /* without a log write, after which its figures are dropped */
 #define PATIENCE_MAX_MS 10000
 #define HUNG_MS         3000 /* for the status, however slow the writes before were */
@@ -29,7 +28,7 @@ struct period {
 
 struct strikes {
     unsigned count; /* bad periods less good ones */
-    unsigned ended; /* the bad periods since it was 0 in which a write or read has ended */
+    bool has_ended; /* a write or read, in a bad period since the count was 0 */
 };
 
 struct slow_disk {
@@ -63,15 +62,16 @@ static uint64_t sorted_majority(const struct sorted *s)
     return s->values[s->n / 2];
 }
 
-/* True: this period gives the verdict. */
+/* True: this period gives the verdict. One stalled write does not: the disk must still be slow after it. */
 static bool strike(struct strikes *s, bool is_bad, uint64_t ended, unsigned limit)
 {
     if (is_bad)
         s->count += s->count < limit;
     else
         s->count -= s->count > 0;
-    s->ended = s->count > 0 ? MIN(s->ended + (is_bad && ended > 0), ENDED_MIN) : 0;
-    return s->count == limit && s->ended >= ENDED_MIN;
+    const bool is_slow = s->count == limit && s->has_ended;
+    s->has_ended = s->count > 0 && (s->has_ended || (is_bad && ended > 0));
+    return is_slow;
 }
 
 /* --- reads ------------------------------------------------------------------------------------ */
