@@ -14,7 +14,7 @@
 /* Saving a small file takes several commits, each of which waits so long. */
 #define DELAY_NS UINT64_C(50000000)
 /* Syncs that vary are no queue, and a smaller window would not shorten them. So the target grows with their time. */
-#define DELAY_SYNCS  3
+#define DELAY_SYNCS  4
 #define DELAY_MAX_NS UINT64_C(500000000)
 
 struct queued_write {
@@ -77,7 +77,7 @@ static void count_committed(struct group *g)
     raft_get_status(g->raft, &s);
     while ((e = g_queue_peek_head(&q->entries)) != NULL && e->index <= MIN(s.commit, s.persisted)) {
         const uint64_t now = now_ns(g->node);
-        q->window.target_ns = MIN(DELAY_NS + DELAY_SYNCS * slow_disk_sync_ns(g), DELAY_MAX_NS);
+        q->window.target_ns = CLAMP(DELAY_SYNCS * slow_disk_sync_ns(g), DELAY_NS, DELAY_MAX_NS);
         delay_window_sample(&q->window, e->bytes, e->in_flight, e->proposed_ns, now);
         if (e->is_alone)
             delay_window_raise_floor(&q->window);
