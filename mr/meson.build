@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # No cluster, and no files but raftfs-task's own and control groups.
 mr_base_lib = static_library('mr_base',
-  'base/binary.c', 'base/journal.c', 'base/remove_tree.c', 'base/walk_files.c',
+  'base/binary.c', 'base/journal.c', 'base/protobuf.c', 'base/remove_tree.c', 'base/walk_files.c',
   'base/cgroup.c', 'base/compression.c', 'base/escape.c', 'base/format.c', 'base/literals.c',
   'base/lookalike.c', 'base/remarks.c', 'spec/spec_rows.c', 'spec/spec_spelling.c',
   'base/iso_time.c', 'spec/spec_null.c', 'spec/spec_stage.c',

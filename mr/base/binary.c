@@ -3,6 +3,7 @@
 
 #include <glib.h>
 #include <string.h>
+#include "mr/base/protobuf.h"
 
 /* Sets of control characters, with a bit for each. */
 #define FOR_TERMINALS  UINT32_C(0x0800ff80) /* BEL to SI, and ESC */
@@ -10,6 +11,7 @@
 #define FOR_NESTING    UINT32_C(0x00000070) /* ^D to ^F, in the nested columns of Hive */
 
 #define WORD_MAX 2048 /* bytes in a row that are not ASCII, in text that is not UTF-8 */
+#define ROWS_MIN 3    /* to know a table by the number of its columns */
 
 void binary_sample_add(struct binary_sample *s, struct bytes b)
 {
@@ -27,9 +29,10 @@ void binary_sample_add(struct binary_sample *s, struct bytes b)
 /* --- lines ------------------------------------------------------------------------------------ */
 
 struct line {
-    size_t n;      /* with its newline */
-    size_t weight; /* its bytes other than NUL */
-    bool binary;
+    size_t n;          /* with its newline */
+    size_t weight;     /* its bytes other than NUL */
+    size_t separators; /* ^A, between the columns of Hive */
+    bool utf8, binary;
     bool clean; /* not empty, and UTF-8 without control characters */
 };
 
@@ -43,8 +46,8 @@ static bool is_utf8_between_nuls(struct bytes b)
 }
 
 /* Text may have NULs, control characters or a legacy encoding. It takes two such signs to make a line
- * binary. */
-static struct line first_line(struct bytes b)
+ * binary. in_table: FOR_NESTING are no sign. */
+static struct line first_line(struct bytes b, bool in_table)
 {
     const uint8_t *newline = memchr(b.p, '\n', b.n);
     struct line l = {.n = newline ? (size_t)(newline - b.p) + 1 : b.n};
@@ -53,27 +56,49 @@ static struct line first_line(struct bytes b)
     for (size_t i = 0; i < l.n; i++) {
         uint8_t c = b.p[i];
         l.weight += c != 0;
+        l.separators += c == '\1';
         nul_runs += !c && (!i || b.p[i - 1]);
         controls |= c && c < ' ' ? UINT32_C(1) << c & ~FOR_TERMINALS : 0;
         printable += c >= ' ';
         high = c >= 0x80 ? high + 1 : 0;
         highest = MAX(highest, high);
     }
-    bool utf8 = is_utf8_between_nuls(bytes_of(b.p, l.n));
-    bool may_nest = printable && (utf8 || memchr(b.p, '\1', l.n));
+    l.utf8 = is_utf8_between_nuls(bytes_of(b.p, l.n));
+    bool may_nest = in_table && printable && (l.utf8 || l.separators);
     int rare = __builtin_popcount(controls & ~FOR_SEPARATORS & ~(may_nest ? FOR_NESTING : 0));
     l.binary = (nul_runs && controls) || rare > 1 ||
-               (!utf8 && (rare || nul_runs > 2 || highest > WORD_MAX));
-    l.clean = l.n > 1 && utf8 && !controls && !nul_runs;
+               (!l.utf8 && (rare || nul_runs > 2 || highest > WORD_MAX));
+    l.clean = l.n > 1 && l.utf8 && !controls && !nul_runs;
     return l;
+}
+
+/* Binary formats have the bytes FOR_NESTING too, as lengths and small numbers. Hive ends each row with a newline,
+ * so a file that ends otherwise must begin with a clear row, or have rows of equal width. */
+static bool may_be_hive_table(struct bytes b)
+{
+    const struct line first = first_line(b, true);
+    if (b.p[b.n - 1] == '\n' || (*b.p >= ' ' && first.utf8 && first.separators))
+        return true;
+    size_t lines = 0, rows = 0;
+    for (size_t at = 0; at < b.n; lines++) {
+        const struct line l = first_line(bytes_of(b.p + at, b.n - at), true);
+        const uint8_t c = b.p[at];
+        rows +=
+            l.separators == first.separators && (c == '\1' || (c >= ' ' && (c < 0x80 || l.utf8)));
+        if (!rows)
+            return false;
+        at += l.n;
+    }
+    return rows >= ROWS_MIN && 4 * rows >= 3 * lines;
 }
 
 static bool has_binary_lines(struct bytes b, bool whole_file)
 {
-    struct line first = first_line(b), last = first;
+    const bool table = may_be_hive_table(b);
+    struct line first = first_line(b, table), last = first;
     size_t weight = 0, binary = 0;
     for (size_t at = 0; at < b.n; at += last.n) {
-        last = first_line(bytes_of(b.p + at, b.n - at));
+        last = first_line(bytes_of(b.p + at, b.n - at), table);
         weight += last.weight;
         binary += last.binary ? last.weight : 0;
     }
@@ -110,5 +135,8 @@ bool binary_detect(const struct binary_sample *s)
         return true;
     if (is_utf16(b, true)) /* If its last line is complete, another byte would only damage it. */
         return b.p[b.n - 2] == '\n' && !b.p[b.n - 1];
-    return !is_utf16(b, false) && has_binary_lines(b, b.n < sizeof s->bytes);
+    const bool whole_file = b.n < sizeof s->bytes;
+    return !is_utf16(b, false) &&
+           (protobuf_detect(whole_file ? b : bytes_of(b.p, BINARY_WINDOW), !whole_file) ||
+            has_binary_lines(b, whole_file));
 }

@@ -76,9 +76,59 @@ TEST(the_same_bytes_without_values_between_them_are_binary)
     assert_true(IS_BINARY("\1\4\2\6\5\3\1\1"));
 }
 
+/* Whether a file of this record, many times over, is binary. */
+static bool is_binary_repeated(const char *record)
+{
+    struct binary_sample s = {0};
+    for (size_t i = 0; i < BINARY_WINDOW; i++)
+        binary_sample_add(&s, bytes_str(record));
+    return binary_detect(&s);
+}
+
+TEST(hive_rows_of_equal_width_need_no_last_newline)
+{
+    assert_false(IS_BINARY("K\xf6ln\1x\4y\5z\nBonn\1x\4y\5z\nUlm\1x\4y\5z"));
+    assert_false(IS_BINARY("\1x\4y\5z\n2\1x\4y\5z\n3\1x\4y\5z"));
+    assert_false(IS_BINARY("1\tx\4y\5z\n2\tx\4y\5z\n3\tx\4y\5z"));
+}
+
+TEST(lengths_and_small_numbers_are_no_separators_of_hive)
+{
+    assert_true(IS_BINARY("\1\5alice\4Rome"));
+    assert_true(IS_BINARY("\x82\xa2id\1\xa1n\4"));  /* MessagePack */
+    assert_true(IS_BINARY("\6ann\4NO\nRhone\4FR")); /* Avro */
+    assert_true(is_binary_repeated("\5alice\4Rome\nMontevideo"));
+}
+
+TEST(protocol_buffers_are_binary)
+{
+    static const char *const records[] = {"\n\5alice\22\4Rome",
+                                          "\n\5alice",
+                                          "\"\5alice(\1",
+                                          "\n\3ann\22\3Ulm",
+                                          "\10\1\32\5alice\"\4Rome",
+                                          "\n\5alice\20\n",
+                                          "\n\r\n\5bruno\22\4Oslo",
+                                          "\f\n\3ann\22\3Ulm\30\n"};
+    for (size_t i = 0; i < ARRAY_LEN(records); i++) {
+        assert_true(is_binary(records[i], strlen(records[i])));
+        assert_true(is_binary_repeated(records[i]));
+    }
+}
+
+TEST(text_that_parses_as_a_protocol_buffer_is_text)
+{
+    assert_false(IS_BINARY("\tindented"));
+    assert_false(IS_BINARY("\n\nten bytes."));
+    assert_false(is_binary_repeated("\n\xe2\x82\xac 5\fnext page"));
+}
+
 T_MAIN(T(text_in_any_encoding_is_text), T(a_damaged_log_is_text),
        T(even_tiny_images_and_arrays_are_binary),
        T(utf16_with_a_complete_last_line_needs_no_newline),
        T(a_sample_of_a_stream_has_its_two_ends_however_it_arrives),
        T(hive_rows_with_nested_columns_are_text),
-       T(the_same_bytes_without_values_between_them_are_binary))
+       T(the_same_bytes_without_values_between_them_are_binary),
+       T(hive_rows_of_equal_width_need_no_last_newline),
+       T(lengths_and_small_numbers_are_no_separators_of_hive), T(protocol_buffers_are_binary),
+       T(text_that_parses_as_a_protocol_buffer_is_text))
