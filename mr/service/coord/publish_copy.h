@@ -2,6 +2,7 @@
 /*
  * publish_copy.h - copies a result to a destination that gives its files another group, mode, ACL or quota than
  * they have in the job's directory. The submitter creates each file there, so the file system's own rules apply.
+ * A result that only must not pass through the job's directory takes the same way, but its copy consists of hard links.
  *
  * The copy is made under a hidden name beside the destination, and then renamed. It carries the delivery's tag
  * in an extended attribute, by which a later coordinator knows it, until the job's record says that it is

@@ -13,7 +13,7 @@
  * successor will find the directory.
  *
  * Links share their group, mode, ACL and quota with the files in `out`. A destination that gives its files
- * other ones gets copies instead (publish_copy.h).
+ * other ones gets copies instead (publish_copy.h). Those, and the links of a private job, are staged beside it.
  */
 #include "cluster/activity/activity.h"
 #include "mr/work_dir.h"
@@ -245,7 +245,7 @@ static int finish_copy(struct delivery *d, struct result_copy *copy, struct errm
 }
 
 /* -EEXIST: the spare was of no use, and the next try does without. */
-static int make_copy(struct delivery *d, struct result_copy *copy)
+static int make_copy(struct delivery *d, struct result_copy *copy, bool links)
 {
     const struct result_place *at = &copy->at;
     struct volume_caller creator;
@@ -254,8 +254,8 @@ static int make_copy(struct delivery *d, struct result_copy *copy)
         return no;
     result_copy_name(copy);
     result_tree_destroy(d->tree);
-    d->tree = spares_take(d->c, d->j, TARGET_OUTPUT, at, true, at->to->dir, copy->name);
-    const fs_ino last = at->update ? at->to->existing.ino : 0;
+    d->tree = spares_take(d->c, d->j, TARGET_OUTPUT, at, !links, at->to->dir, copy->name);
+    const fs_ino last = at->update && !links ? at->to->existing.ino : 0;
     if (d->tree) { /* it is tagged last, because a tagged copy is removed with all that is in it */
         no = result_tree_fill(d->tree, d->c, d->j, &creator, last);
         return no < 0 ? -EEXIST : result_copy_begin(copy, d->tree->top);
@@ -263,17 +263,18 @@ static int make_copy(struct delivery *d, struct result_copy *copy)
     no = result_copy_begin(copy, 0);
     if (no < 0)
         return no;
-    d->tree = result_tree_create(copy->made, true);
+    d->tree = result_tree_create(copy->made, !links);
     return result_tree_fill(d->tree, d->c, d->j, &creator, last);
 }
 
 /* The same results as exchange. */
-static int exchange_copy(struct delivery *d, const struct destination *p, struct errmsg *msg)
+static int exchange_copy(struct delivery *d, const struct destination *p, bool links,
+                         struct errmsg *msg)
 {
     struct result_copy copy = copy_to(d, p);
     int no = result_copy_clean(&copy);
     if (no == 0)
-        no = make_copy(d, &copy);
+        no = make_copy(d, &copy, links);
     int rc = check_owner(d, p, copy.made);
     if (rc < 0) { /* the job's other hidden directories may be a successor's */
         if (copy.name[0])
@@ -299,15 +300,16 @@ static int exchange(struct delivery *d, const struct destination *p, struct errm
 {
     unsigned flags = p->existing.ino ? RENAME_EXCHANGE : RENAME_NOREPLACE;
     const struct result_place place = place_of(d, p);
-    int moves = d->own ? 1 : result_dir_may_link(&place);
-    int no = moves > 0 ? stage(d, p) : moves;
+    const int staging = d->own ? STAGE_LINKS_IN_JOB : result_dir_choose_staging(&place);
+    const bool moves = staging == STAGE_LINKS_IN_JOB;
+    int no = moves ? stage(d, p) : MIN(staging, 0);
     int rc = no < 0 ? fail(d, no, msg) : check_owner(d, p, d->staged.ino);
     if (rc < 0)
         return rc;
     no = moves ? volume_rename(d->v, d->j->rec.dir, d->name, p->dir, p->name, flags, &d->who)
                : -EXDEV;
     if (no == -EXDEV && !d->own)
-        return exchange_copy(d, p, msg);
+        return exchange_copy(d, p, staging == STAGE_LINKS_BESIDE, msg);
     if (no == -EEXIST || no == -ENOENT)
         return 1;
     return no < 0 ? fail(d, no, msg) : finish(d, msg);
@@ -364,14 +366,14 @@ static int deliver_once(struct delivery *d, struct errmsg *msg)
     int rc = find_destination(d, &p, msg);
     if (rc < 0)
         return rc;
-    no = incremental_replaces(d->j) ? 0 : result_is_in(d->c, d->j, &p.existing);
-    if (no > 0)
-        return finish(d, msg);
     struct result_copy copy = copy_to(d, &p);
-    if (no == 0 && !d->own)
-        no = result_copy_is_published(&copy);
+    no = d->own ? 0 : result_copy_is_published(&copy); /* first, for it may consist of links */
     if (no > 0)
         return finish_copy(d, &copy, msg);
+    if (no == 0 && !incremental_replaces(d->j))
+        no = result_is_in(d->c, d->j, &p.existing);
+    if (no > 0)
+        return finish(d, msg);
     if (no < 0)
         return fail(d, no, msg);
     p.is_result = !d->own && spares_is_published(d->c, d->j, TARGET_OUTPUT, p.existing.ino);

@@ -165,23 +165,58 @@ static int earlier_needs_copy(const struct result_place *p)
 {
     const struct volume_attr *old = &p->to->existing;
     int no = old->uid != p->who->uid ? 1 : passes_on(p->v, old->ino);
-    if (no == 0)
-        no = has_quota(p->v, old->ino);
-    return no || p->update ? no : is_closed(p->v, p->to->dir);
+    return no ? no : has_quota(p->v, old->ino);
 }
 
-/* Tasks create their files with the umask 022. */
-int result_dir_may_link(const struct result_place *p)
+/* The nearest directory from `dir` upward that has a quota, or else the root. */
+static int find_quota(struct volume *v, fs_ino dir, fs_ino *ret)
+{
+    for (unsigned depth = 0; dir != FS_ROOT && depth < DEPTH_MAX; depth++) {
+        struct volume_attr a = {0};
+        int no = has_quota(v, dir);
+        if (no > 0)
+            break;
+        if (no == 0)
+            no = volume_getattr(v, dir, &a);
+        if (no < 0)
+            return no;
+        dir = a.parent;
+    }
+    *ret = dir;
+    return 0;
+}
+
+/* 1, 0 or an errno. */
+static int quotas_differ(const struct result_place *p)
+{
+    fs_ino here = 0, there = 0;
+    int no = find_quota(p->v, p->job_dir, &here);
+    if (no == 0)
+        no = find_quota(p->v, p->to->dir, &there);
+    return no ? no : here != there;
+}
+
+/* Tasks create their files with the umask 022. 1, 0 or an errno. */
+static int needs_copies(const struct result_place *p)
 {
     struct volume_caller creator;
     int no = result_dir_creator(p, &creator);
     if (no == 0)
         no = creator.umask != 0022 ? 1 : passes_on(p->v, p->job_dir);
     if (no == 0)
-        no = job_acl_is_private(p->v, p->job_dir);
-    if (no == 0)
         no = p->to->existing.ino ? earlier_needs_copy(p) : passes_on(p->v, p->to->dir);
-    return no < 0 ? no : !no;
+    return no ? no : quotas_differ(p);
+}
+
+int result_dir_choose_staging(const struct result_place *p)
+{
+    int no = needs_copies(p);
+    if (no)
+        return no < 0 ? no : STAGE_COPIES_BESIDE;
+    no = job_acl_is_private(p->v, p->job_dir);
+    if (no == 0 && p->to->existing.ino && !p->update)
+        no = is_closed(p->v, p->to->dir);
+    return no < 0 ? no : no ? STAGE_LINKS_BESIDE : STAGE_LINKS_IN_JOB;
 }
 
 /* --- the earlier result ----------------------------------------------------------------------- */

@@ -32,9 +32,15 @@ NODISCARD int result_dir_set_up(const struct result_place *p, fs_ino dir);
 /* The submitter, as the creator of the result's files. */
 NODISCARD int result_dir_creator(const struct result_place *p, struct volume_caller *ret);
 
-/* 1: the result can be staged in the job's directory, with hard links, and renamed. 0: files that are created at
- * the destination differ from those in `out`, or one of the results must not pass through the job's directory. */
-NODISCARD int result_dir_may_link(const struct result_place *p);
+/* How the directory is filled that is then renamed to the destination, and where: in the job's directory, or beside
+ * the destination (publish_copy.h). */
+enum result_staging {
+    STAGE_LINKS_IN_JOB,
+    STAGE_LINKS_BESIDE,  /* the job's directory would expose this result or the earlier one */
+    STAGE_COPIES_BESIDE, /* files that are created at the destination differ from those in `out` */
+};
+/* One of these, or an error. */
+NODISCARD int result_dir_choose_staging(const struct result_place *p);
 
 /* Removes the directory's own quota, if it has one. Of two directories that were to be exchanged only one may
  * keep it. */

@@ -245,13 +245,22 @@ static void set_quota(struct rig *g)
     expect_end(g, "copied", "done");
 }
 
-/* Whether there was such a write. */
-static bool expect_one_result(int before, bool quota, const char *another, const char *want)
+/* From now on jobs that publish in /data are private. */
+static void close_data(struct rig *g)
+{
+    struct volume_attr data, closed = {.mode = 0700};
+    T_OK(volume_resolve(g->v, NULL, "/data", false, &data));
+    T_OK(volume_setattr(g->v, data.ino, &g->who, VOLUME_MODE, &closed, &data));
+}
+
+/* Whether there was such a write. prepare: NULL, or it has results staged in /data. */
+static bool expect_one_result(int before, void (*prepare)(struct rig *), const char *another,
+                              const char *want)
 {
     struct rig g;
     begin(&g, 2);
-    if (quota)
-        set_quota(&g);
+    if (prepare)
+        prepare(&g);
     struct stall s = {&g,   g.node[1]->door->client, g.node[1]->coord->thread, before, another,
                       false};
     fake_before_write_by(s.client, s.thread, stall, &s);
@@ -263,10 +272,10 @@ static bool expect_one_result(int before, bool quota, const char *another, const
         rig_lead(&g, 0); /* returns when the first coordinator has ended its step */
         assert_string_equal(rig_read(&g, "/data/res/part-00000"), want);
         assert_string_equal(rig_output(&g, "new"), "two\n");
-        if (!quota)
+        if (prepare != set_quota)
             assert_string_equal(rig_read(&g, "/jobs/new/replaced/part-00000"), "one\n");
         /* The first may be stopped right after a late mkdir for its copy. */
-        assert_in_range(hidden(&g, "/data"), 0, quota ? 1 : 0);
+        assert_in_range(hidden(&g, "/data"), 0, prepare ? 1 : 0);
     }
     fake_before_write_by(s.client, s.thread, NULL, NULL);
     mr_service_lead(g.node[2], false);
@@ -277,7 +286,7 @@ static bool expect_one_result(int before, bool quota, const char *another, const
 TEST(a_coordinator_that_stands_still_at_any_step_is_taken_over)
 {
     int steps = 0;
-    while (expect_one_result(steps, false, NULL, "two\n"))
+    while (expect_one_result(steps, NULL, NULL, "two\n"))
         steps++;
     assert_in_range(steps, 5, 100);
 }
@@ -285,7 +294,7 @@ TEST(a_coordinator_that_stands_still_at_any_step_is_taken_over)
 TEST(what_a_coordinator_does_late_brings_no_earlier_result_back)
 {
     int steps = 0;
-    while (expect_one_result(steps, false,
+    while (expect_one_result(steps, NULL,
                              "input: /first /second\nmap: cat\noutput: /data/res\noverwrite: yes\n",
                              "one\ntwo\n"))
         steps++;
@@ -295,11 +304,19 @@ TEST(what_a_coordinator_does_late_brings_no_earlier_result_back)
 TEST(a_copy_under_a_quota_arrives_once_wherever_a_coordinator_stands_still)
 {
     int steps = 0;
-    while (expect_one_result(steps, true,
+    while (expect_one_result(steps, set_quota,
                              "input: /first /second\nmap: cat\noutput: /data/res\noverwrite: yes\n",
                              "one\ntwo\n"))
         steps++;
     assert_in_range(steps, 10, 100);
+}
+
+TEST(a_private_result_arrives_once_wherever_a_coordinator_stands_still)
+{
+    int steps = 0;
+    while (expect_one_result(steps, close_data, NULL, "two\n"))
+        steps++;
+    assert_in_range(steps, 5, 100);
 }
 
 /* A user moves the new result away as soon as it is there. */
@@ -373,5 +390,6 @@ T_MAIN(T(a_result_appears_at_its_destination_and_in_out),
        T(a_coordinator_that_stands_still_at_any_step_is_taken_over),
        T(what_a_coordinator_does_late_brings_no_earlier_result_back),
        T(a_copy_under_a_quota_arrives_once_wherever_a_coordinator_stands_still),
+       T(a_private_result_arrives_once_wherever_a_coordinator_stands_still),
        T(a_result_that_is_moved_away_at_once_is_not_delivered_again),
        T(only_the_exact_name_of_a_part_passes_for_one))
