@@ -4,7 +4,7 @@
 #include <limits.h>
 #include <unistd.h>
 #include "cluster/base/proto/snapshot.h"
-#include "fs/volume.h"
+#include "fs/path.h"
 
 #define LINKS_MAX 40
 
@@ -17,6 +17,9 @@ struct walk {
     bool snapshots;  /* .snap can be entered */
     bool in_snapdir; /* `at` is DIR/.snap */
     fs_ino entered;  /* that DIR */
+    /* For volume_locate_root_owned: */
+    fs_ino top;      /* 0: none, or another user's link was followed */
+    bool root_owned; /* `at` is one of the files that it may find */
 };
 
 /* --- snapshots -------------------------------------------------------------------------------- */
@@ -75,10 +78,19 @@ static int follow(struct walk *w, const struct volume_attr *link)
     if (rc)
         return rc;
     g_string_prepend(w->rest, target); /* the rest is empty or begins with '/' */
+    w->top = link->uid == 0 ? w->top : 0;
+    w->root_owned &= w->top && target[0] != '/';
     if (target[0] != '/')
         return 0;
     leave_snapshot(w);
     return volume_getattr(w->v, FS_ROOT, &w->at);
+}
+
+/* Users can move root's files into a directory that they may write to, but not root's closed directories. */
+static bool is_root_owned(const struct walk *w, const struct volume_attr *next)
+{
+    return (w->root_owned || w->at.ino == w->top) && next->uid == 0 &&
+           (S_ISDIR(next->mode) || !(w->at.mode & (S_IWGRP | S_IWOTH)));
 }
 
 static int step(struct walk *w, const char *name, bool last, bool nofollow)
@@ -87,9 +99,10 @@ static int step(struct walk *w, const char *name, bool last, bool nofollow)
         return -ENOTDIR;
     if (w->in_snapdir)
         return step_in_snapdir(w, name);
-    int rc = w->who ? volume_access(w->v, &w->at, w->who, X_OK) : 0;
+    int rc = w->who && !w->root_owned ? volume_access(w->v, &w->at, w->who, X_OK) : 0;
     if (rc || strcmp(name, ".") == 0)
         return rc;
+    w->root_owned &= strcmp(name, "..") != 0;
     if (strcmp(name, "..") == 0) /* the past of DIR's parent may be closed to `who` */
         return w->v != w->base && w->at.ino == w->entered
                    ? enter_snapdir(w, w->entered)
@@ -102,6 +115,7 @@ static int step(struct walk *w, const char *name, bool last, bool nofollow)
         return rc;
     if (S_ISLNK(next.mode) && !(last && nofollow))
         return follow(w, &next);
+    w->root_owned = is_root_owned(w, &next);
     w->at = next;
     return 0;
 }
@@ -155,4 +169,20 @@ int volume_locate(struct volume *v, const struct volume_caller *who, const char 
                   bool nofollow, struct volume_location *ret)
 {
     return resolve(&(struct walk){.base = v, .who = who, .snapshots = true}, path, nofollow, ret);
+}
+
+int volume_locate_root_owned(struct volume *v, const struct volume_caller *who, const char *top,
+                             const char *path, bool nofollow, struct volume_location *ret)
+{
+    struct volume_attr dir;
+    struct volume_location found;
+    int rc = volume_lookup(v, FS_ROOT, top, &dir);
+    if (rc)
+        return rc == -ENOENT ? -EACCES : rc;
+    struct walk w = {.base = v, .who = who, .snapshots = true, .top = dir.ino};
+    rc = resolve(&w, path, nofollow, &found);
+    if (rc || !w.root_owned)
+        return rc ? rc : -EACCES;
+    *ret = found;
+    return 0;
 }

@@ -217,7 +217,7 @@ static bool can_change(const struct walk *w, const struct volume_location *at)
 /* Of struct place. */
 static int list(struct walk *w, const struct place *dir, bool all, GPtrArray **ret)
 {
-    int denied = location_access(w->v, &dir->at, w->who, R_OK | X_OK);
+    int denied = location_access(w->v, &dir->at, bytes_str(dir->path), w->who, R_OK | X_OK);
     if (denied)
         return fail(w, -denied, dir->path);
     struct listing l = {w, dir, all, g_ptr_array_new_with_free_func(free_place),
@@ -255,7 +255,7 @@ static bool take_hint(void *arg, const char *name, const struct volume_location 
 
 static void note_hint(struct walk *w, const struct place *dir, const char *part)
 {
-    if (w->hint || location_access(w->v, &dir->at, w->who, R_OK) < 0)
+    if (w->hint || location_access(w->v, &dir->at, bytes_str(dir->path), w->who, R_OK) < 0)
         return;
     GPtrArray *names = g_ptr_array_new_with_free_func(g_free);
     int no = location_list(w->v, &dir->at, w->who, take_hint, names);
@@ -275,7 +275,7 @@ static int add_file(struct walk *w, const char *path, const struct volume_locati
     w->has_data |= attr->size > 0;
     if (g_hash_table_contains(w->seen, path))
         return 0;
-    int denied = location_access(w->v, at, w->who, R_OK);
+    int denied = location_access(w->v, at, bytes_str(path), w->who, R_OK);
     if (denied)
         return fail(w, -denied, path);
     if (w->out->len >= GLOB_FILES_MAX)
@@ -299,8 +299,8 @@ static bool is_broken(const struct walk *w, const char *link, const char *target
     g_autofree char *parent = g_path_get_dirname(path);
     g_autofree char *mounted = g_canonicalize_filename(path + 1, "/ mount");
     return *target != '/' && g_str_has_prefix(mounted, "/ mount/") &&
-           volume_locate(w->v, w->who, parent, false, &at) == 0 &&
-           volume_locate(w->v, w->who, path, true, &at) == -ENOENT;
+           location_find(w->v, w->who, parent, false, &at) == 0 &&
+           location_find(w->v, w->who, path, true, &at) == -ENOENT;
 }
 
 /* Makes p->at.attr what a symbolic link leads to. 1: that is there; 0: it is not, or has just gone. */
@@ -310,7 +310,7 @@ static int follow(struct walk *w, struct place *p)
     if (strlen(p->path) > PATH_MAX_)
         return errmsg_set(w->msg, -ERR_CONFIG, "input: %s matches a path of more than %d bytes",
                           w->pattern, PATH_MAX_);
-    int no = S_ISLNK(p->at.attr.mode) ? volume_locate(w->v, w->who, p->path, false, &p->at) : 0;
+    int no = S_ISLNK(p->at.attr.mode) ? location_find(w->v, w->who, p->path, false, &p->at) : 0;
     if (no != -ENOENT)
         return no < 0 ? fail(w, -no, p->path) : 1;
     no = location_readlink(w->v, &p->at, target);
@@ -369,7 +369,7 @@ static int add_directory(struct walk *w, const struct place *dir)
 /* A link that `**` does not follow may hide a directory. Wherever it leads, it is no error. */
 static void pass_link(struct walk *w, struct place *p)
 {
-    if (volume_locate(w->v, w->who, p->path, false, &p->at) < 0)
+    if (location_find(w->v, w->who, p->path, false, &p->at) < 0)
         skip(w, g_strdup(p->path), GLOB_SKIP_LINK);
     else if (S_ISDIR(p->at.attr.mode) && !is_left_out(w, p))
         skip(w, g_strdup(p->path), GLOB_SKIP_DIRECTORY);
@@ -396,11 +396,11 @@ static int enter(struct walk *w, const struct place *dir)
 {
     const char *part = w->parts[dir->states[0]];
     struct volume_location at = {0};
-    int denied = location_access(w->v, &dir->at, w->who, X_OK);
+    int denied = location_access(w->v, &dir->at, bytes_str(dir->path), w->who, X_OK);
     if (denied)
         return fail(w, -denied, dir->path);
     char *path = join(dir->path, part);
-    int no = volume_locate(w->v, w->who, path, true, &at), rc = 0;
+    int no = location_find(w->v, w->who, path, true, &at), rc = 0;
     struct glob_step step = {.path = arena_strdup(w->a, path), .ino = at.attr.ino};
     w->bytes += sizeof step + strlen(path);
     if (can_change(w, &dir->at))

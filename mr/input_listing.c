@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <string.h>
 #include "cluster/base/clock.h"
+#include "mr/location.h"
 
 #define TRIES_MAX      20
 #define QUIET_MIN      2   /* comparisons in a row that show no move */
@@ -33,7 +34,7 @@ static int check_step(const struct glob_request *q, const struct glob_step *s)
 {
     struct volume_location at = {0};
     int no = s->listed ? volume_getattr(q->volume, s->ino, &at.attr)
-                       : volume_locate(q->volume, q->who, s->path, true, &at);
+                       : location_find(q->volume, q->who, s->path, true, &at);
     const struct volume_attr now = at.attr;
     if (no < 0 && !is_gone(no))
         return no;

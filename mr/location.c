@@ -4,13 +4,38 @@
 #include <errno.h>
 #include <glib.h>
 #include "cluster/base/proto/snapshot.h"
+#include "fs/path.h"
 
-int location_access(struct volume *base, const struct volume_location *at,
+#define JOBS_DIR "jobs"
+
+int location_find(struct volume *base, const struct volume_caller *who, const char *path,
+                  bool nofollow, struct volume_location *ret)
+{
+    int no = volume_locate(base, who, path, nofollow, ret);
+    return no == -EACCES && who->for_root
+               ? volume_locate_root_owned(base, who, JOBS_DIR, path, nofollow, ret)
+               : no;
+}
+
+/* The path may lead elsewhere by now. */
+static int access_for_root(struct volume *base, fs_ino ino, struct bytes path,
+                           const struct volume_caller *who)
+{
+    g_autofree char *text = g_strndup((const char *)path.p, path.n);
+    struct volume_location now;
+    int no = volume_locate_root_owned(base, who, JOBS_DIR, text, false, &now);
+    const bool moved = no ? no == -ENOENT || no == -ENOTDIR || no == -ELOOP : now.attr.ino != ino;
+    return moved ? -EACCES : no;
+}
+
+int location_access(struct volume *base, const struct volume_location *at, struct bytes path,
                     const struct volume_caller *who, int mask)
 {
     struct source from CLEANUP(source_close) = {0};
     int no = source_open(base, at->snapshot, &from);
-    return no < 0 || at->snapdir ? no : volume_access(from.v, &at->attr, who, mask);
+    if (no == 0 && !at->snapdir)
+        no = volume_access(from.v, &at->attr, who, mask);
+    return no == -EACCES && who->for_root ? access_for_root(base, at->attr.ino, path, who) : no;
 }
 
 int location_readlink(struct volume *base, const struct volume_location *at, char *buf)

@@ -1,14 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * location.h - looks at what volume_locate has found: in the base volume (mr/source.h), in a
+ * location.h - finds and looks at the input of a job: in the base volume (mr/source.h), in a
  * snapshot, or DIR/.snap itself. All return 0 or a negative errno.
+ *
+ * Root's jobs read as the node's job user. If root has submitted one with its capabilities (`for_root`), it may also
+ * read root's own job directories, which can be closed to that user (fs/path.h).
  */
 #pragma once
 
 #include "mr/source.h"
 
+/* As volume_locate. */
+NODISCARD int location_find(struct volume *base, const struct volume_caller *who, const char *path,
+                            bool nofollow, struct volume_location *ret);
+/* path: by which `at` was found. mask: R_OK, X_OK or both. */
 NODISCARD int location_access(struct volume *base, const struct volume_location *at,
-                              const struct volume_caller *who, int mask);
+                              struct bytes path, const struct volume_caller *who, int mask);
 /* Calls `each` for the entries of a directory, until it returns false. Of a .snap, those are the snapshots that
  * `who` may enter. */
 typedef bool location_entry_fn(void *ctx, const char *name, const struct volume_location *at);

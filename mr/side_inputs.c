@@ -9,12 +9,12 @@
 static int resolve_file(struct volume *v, const struct volume_caller *who, const char *path,
                         struct volume_location *ret)
 {
-    int no = volume_locate(v, who, path, false, ret);
+    int no = location_find(v, who, path, false, ret);
     if (no < 0)
         return no;
     if (!S_ISREG(ret->attr.mode))
         return S_ISDIR(ret->attr.mode) ? -EISDIR : -EINVAL;
-    return location_access(v, ret, who, R_OK);
+    return location_access(v, ret, bytes_str(path), who, R_OK);
 }
 
 /* True if the path is at fault, and not the cluster. */

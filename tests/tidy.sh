@@ -77,8 +77,8 @@ allow() { # FOLDER: sets $allowed
         esac
         # mr/ sees the volume, the synthetic files and the format of ACLs, not the inside of fs/.
         case $file:$included in
-        mr/*:fs/volume.h | mr/*:fs/link.h | mr/*:fs/synth.h | mr/*:fs/acl/acl.h) ;;
-        mr/*:fs/*) complain "$file: mr/ includes only fs/volume.h, fs/link.h, fs/synth.h and fs/acl/acl.h" ;;
+        mr/*:fs/volume.h | mr/*:fs/link.h | mr/*:fs/path.h | mr/*:fs/synth.h | mr/*:fs/acl/acl.h) ;;
+        mr/*:fs/*) complain "$file: mr/ includes only fs/volume.h, fs/link.h, fs/path.h, fs/synth.h and fs/acl/acl.h" ;;
         # The log and the state stores share only the disk.
         cluster/store/wal/*:cluster/store/state/* | cluster/store/state/*:cluster/store/wal/*) complain "$file may not include $included" ;;
         # The kernel's caches and the relay have one public header each.

@@ -10,6 +10,7 @@
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
+#include "fs/path.h"
 
 struct volume {
     GPtrArray *paths; /* of char *: FS_ROOT is the first */
@@ -99,6 +100,13 @@ int volume_locate(struct volume *v, const struct volume_caller *who, const char 
     if (no == 0)
         *ret = (struct volume_location){attr};
     return no;
+}
+
+int volume_locate_root_owned(struct volume *v UNUSED, const struct volume_caller *who UNUSED,
+                             const char *top UNUSED, const char *path UNUSED, bool nofollow UNUSED,
+                             struct volume_location *ret UNUSED)
+{
+    return -EACCES;
 }
 
 int volume_at(struct volume *v UNUSED, uint64_t number UNUSED, struct volume **ret UNUSED)

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/uio.h>
 #include <unistd.h>
+#include "mr/location.h"
 #include "mr/service/binary_file.h"
 #include "mr/service/compressed_split.h"
 #include "mr/service/worker/split.h"
@@ -64,7 +65,8 @@ static bool is_deleted_item(const struct feeder *f, const struct split_record *s
     if (no == 0 ? attr.nlink > 0 : no != -ENOENT && no != -ESTALE)
         return false;
     g_autofree char *path = g_strndup((const char *)s->path.p, s->path.n);
-    no = volume_resolve(f->volume, &f->a->who.reads, path, false, &attr);
+    struct volume_location at;
+    no = location_find(f->volume, &f->a->who.reads, path, false, &at);
     return no == -ENOENT || no == -ENOTDIR;
 }
 
@@ -82,7 +84,8 @@ static int check_input(struct feeder *f, const struct split_record *s)
     }
     if (rc == 0) {
         f->attr = attr;
-        rc = volume_access(f->volume, &attr, &f->a->who.reads, R_OK);
+        rc = location_access(f->volume, &(struct volume_location){attr}, s->path, &f->a->who.reads,
+                             R_OK);
     }
     return rc < 0 ? feed_input_error(f, s, -rc) : 0;
 }

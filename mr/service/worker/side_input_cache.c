@@ -15,6 +15,7 @@
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "mr/location.h"
 
 #define CHUNK   MIB(1)
 #define LOCK_MS 50
@@ -42,7 +43,7 @@ static int check_side(struct attempt *a, struct volume *v, const struct split_re
                               n, path);
     }
     if (no == 0)
-        no = volume_access(v, ret, &a->who.reads, R_OK);
+        no = location_access(v, &(struct volume_location){*ret}, s->path, &a->who.reads, R_OK);
     if (no == -EACCES)
         return attempt_failed(a, -ERR_FAILED, "files: %.*s: %s", n, path, strerror(EACCES));
     return no < 0 ? err_from_errno(-no) : 0;
