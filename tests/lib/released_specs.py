@@ -9,6 +9,7 @@ import concurrent.futures
 import csv
 import gzip
 import io
+import os
 import pathlib
 import random
 import sys
@@ -23,6 +24,9 @@ SUSPECTED = 'refused for a suspicion that the data does not confirm'
 MIXED = 'mixed or refused files whose columns differ in order'
 NEW_KEY = 'had no such key'
 WRONG = 'gave a wrong result'
+LOCKED_OUT = "kept root's jobs from root's private results"
+EXPOSED = 'showed all users a result that was published in a closed directory'
+TWICE = 'stored a private result twice'
 # The release could be right.
 WARNS = 'refused a mistake that cannot be told from a right job, and now gets a warning'
 ONE_ORDER = "gave a command each file's own order, for which there is skip-lines"
@@ -31,7 +35,8 @@ BLANK_ROWS = 'skipped the blank lines of a single column, which are rows since 0
 LIMITS = 'did not apply the key disk to built-ins'
 
 # In `spec`, " / " ends a line and % is the directory of the files. `says` is in the error, or in a warning.
-Case = collections.namedtuple('Case', 'files spec want third fourth says fifth', defaults=(None,) * 4)
+# The directory %.home has mode 700. `then` takes the job's directory once the job has ended, and returns the outcome.
+Case = collections.namedtuple('Case', 'files spec want third fourth says fifth sixth then', defaults=(None,) * 6)
 
 CSV = 'format: csv / header: yes'
 NEXT = f'then: / {CSV}'
@@ -39,6 +44,7 @@ SALES = {'a': 'city,amount\nRome,1\nOslo,2\nRome,3\n', '.names': 'city,amount\n'
 SWAPPED = {'a': 'id,price\n1,10\n', 'b': 'price,id\n20,2\n'}
 SEMICOLONS = {'a': 'Rome;ann;1\nRome;ann;2\nOslo;bob;3\n'}
 NESTED = ''.join(f'{row}\1k\3l\5m\4n\5o\2p\n' for row in '123')
+PRIVATE = 'map: cat / output: %.home/out'
 PAIRS = 'sep: ; / map: @select 1 2 / then:'
 
 
@@ -55,8 +61,25 @@ def where(condition, rows, want, *rest, **named):
     return Case({'a': 'k\n' + rows}, f'{CSV} / where: {condition} / map: @select k', want, *rest, **named)
 
 
-def items(files, spec, want):
-    return Case(files, 'each: ' + spec, want, NEW_KEY, NEW_KEY)
+def items(files, spec, want, **named):
+    return Case(files, 'each: ' + spec, want, NEW_KEY, NEW_KEY, **named)
+
+
+def unchanged(data, **named):
+    return Case({'a': data}, 'map: wc -c', f'{len(data)}\n', WRONG, WRONG, **named)
+
+
+def read_by_next_job(job):
+    return submit(job.with_name(job.name + '-next'), f'after: {job.name} / input: /jobs/{job.name}/out / map: cat')
+
+
+def storage(job):
+    published = job.parents[1] / f'{job.name}.home/out/part-00000'
+    return 'linked' if published.samefile(job / 'out/part-00000') else 'copied', ''
+
+
+def seen_by_others(job):
+    return 'open' if (job / 'out').stat().st_mode & 0o077 else 'closed', ''
 
 
 WRITTEN = [
@@ -123,7 +146,15 @@ WRITTEN = [
     # Text and binary files.
     Case({'a': NESTED}, "skip-bad: 1 / map: awk '/^2/ { exit 1 } { print substr($0, 1, 1) }'", '1\n3\n', fifth=WRONG),
     Case({'a': NESTED[:-1]}, 'map: wc -l', '3\n', fifth=WRONG),
-    Case({'a': b'\xff\xd8\xff\xe0\0\x10JFIF\0\1'}, 'map: wc -c', '12\n', WRONG, WRONG),
+    unchanged(b'\xff\xd8\xff\xe0\0\x10JFIF\0\1'),
+    unchanged(b'\n\5alice\x12\4Rome', sixth=WRONG),
+    unchanged(b'\n\3ann\x12\3Ulm', fifth=WRONG, sixth=WRONG),
+    unchanged(b'\x82\xa2id\1\xa1n\4', sixth=WRONG),
+    Case({'a.gz': gzip.compress(b'\n\5alice\x12\4Rome')}, 'map: wc -c', '13\n', WRONG, WRONG, sixth=WRONG),
+    # Private jobs.
+    Case({'a': 'x\n'}, PRIVATE, 'closed', EXPOSED, EXPOSED, fifth=EXPOSED, then=seen_by_others),
+    Case({'a': 'x\n'}, PRIVATE, 'linked', sixth=TWICE, then=storage),
+    Case({'a': 'x\n'}, PRIVATE, 'x\n', sixth=None if os.geteuid() else LOCKED_OUT, then=read_by_next_job),
     # Items.
     items({'a': 'x', 'b': '', 'c.gz': 'xyz'}, 'file / map: wc -c <"$1"', '1\n0\n3\n'),
     items({'a': 'x\n', 'part-1': 'y\n'}, 'file / map: tr xy XY <"$1" >"$2"', 'Y\na: X\n'),
@@ -132,6 +163,12 @@ WRITTEN = [
     items({'a': 'x\n', 'b': 'x\n'}, 'file / map: cat "$1" / reduce: @count', 'x\t2\n'),
     items({'a': 'a b\n$c\n'}, 'line / map: echo "<$1>"', '<a b>\n<$c>\n'),
     items({'a': '2\n1\n'}, 'line / map: seq "$1" / then: / reduce: @count', '1\t2\n2\t1\n'),
+    items({'a': '6\nx\n'}, 'line / skip-bad: 1 / tries: 2 / map: factor "$1"', '6: 2 3\n'),
+    items({'a': 'x y\n', 'b': 'z\n'}, 'file / skip-bad: 3 / map: wc -w <"$1" / then: / reduce: @sort -n / output: %.home/out',
+          '1\n2\n'),
+    # Incremental jobs with their output inside their input.
+    items({'a': 'x\n'}, 'file / map: tr x y <"$1" >"$2.txt" / every: 1h / output: %/made', 'a.txt: y\n'),
+    Case({'a': 'x\nx\n'}, 'reduce: @count / every: 1h / output: %/counts', 'x\t2\n'),
 ]
 
 
@@ -202,16 +239,26 @@ def ordinary(rng):
 def run(mount, name, case):
     """Returns the result or FAILS, and the warnings or the error."""
     (mount / name).mkdir()
+    (mount / f'{name}.home').mkdir(0o700)
     for file, data in case.files.items():
         (mount / name / file).write_bytes(data.encode() if isinstance(data, str) else data)
         (mount / name / file).chmod(0o755)
     spec = case.spec if case.spec.startswith('input') else 'input: % / ' + case.spec
     job = mount / 'jobs' / name
+    first = submit(job, spec.replace('%', '/' + name))
+    return case.then(job) if case.then else first
+
+
+def submit(job, spec):
     try:
-        job.with_suffix('.job').write_bytes((spec.replace(' / ', '\n').replace('%', '/' + name) + '\n').encode())
+        job.with_suffix('.job').write_bytes((spec.replace(' / ', '\n') + '\n').encode())
     except OSError:
-        return FAILS, (mount / 'jobs/last-error').read_text('utf-8')
-    if not (job / 'wait').read_text().startswith('done'):
+        return FAILS, job.with_name('last-error').read_text('utf-8')
+    return outcome(job)
+
+
+def outcome(job):
+    if not (job / 'wait').read_text().startswith(('done', 'kept')):
         return FAILS, (job / 'error').read_text('utf-8')
     warnings = [line for line in (job / 'status').read_text('utf-8').splitlines() if line.startswith('warning')]
     parts = sorted(job.glob('out/part-*'))
@@ -227,8 +274,8 @@ def compare(case, commits, outcomes, allowed):
     if case.says not in said if case.says else said and got != FAILS:
         yield f'expected the message {case.says!r}, got {said!r}'
     for release, (theirs, why) in zip(commits, releases):
-        reason = {'8a6a4542': case.third, '5368616e': case.fourth, '6b41d847': case.fifth}.get(release)
-        only_refusal = reason in (GUESSED, SUSPECTED, NEW_KEY, WARNS)
+        reason = {'8a6a4542': case.third, '5368616e': case.fourth, '6b41d847': case.fifth, 'bffc5595': case.sixth}.get(release)
+        only_refusal = reason in (GUESSED, SUSPECTED, NEW_KEY, WARNS, LOCKED_OUT)
         if theirs != got and reason and (theirs == FAILS or not only_refusal):
             allowed[f'{release} {reason}'].append(case.spec)
         elif theirs != got:

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: mr/spec mr/table mr/task
+# Tier: ci. Folders: mr/service mr/spec mr/table mr/task
 # Jobs give the same now as on the releases that have tables, except where lib/released_specs.py gives a reason.
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/jobs.sh"
