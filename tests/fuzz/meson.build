@@ -17,6 +17,7 @@ fuzz_targets = {
   'task': [[], [mr_dep, fs_dep, client_dep]],
   'stderr': [[], [mr_dep, fs_dep, client_dep]],
   'spill': [['no_crc.c'], [mr_base_dep]],
+  'binary': [[], [mr_base_dep]],
   'page_map': [[], [store_dep]],
   'blob_file': [[], [store_dep]],
   'image': [['no_crc.c'], [store_dep]],
