@@ -9,6 +9,7 @@
 #include <unistd.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/text/key_text.h"
+#include "cluster/ctl/cert_name.h"
 #include "cluster/ctl/commands.h"
 #include "cluster/ctl/join/deploy.h"
 #include "cluster/ctl/known_certs.h"
@@ -173,6 +174,8 @@ static int add(const struct ctl *ctl, const char *dir, const char *name, const s
     if (status != CTL_OK)
         return status;
     if (machine_key_node(name) && was_added(dir, name, &is)) { /* Other commands make these too. */
+        if (!cert_name_check_files(ctl, dir, (const char *[]){name, NULL}, "cert add"))
+            return CTL_FAILED;
         printf("using the existing %s/%s.conf; `bundle %s` and `join` make a machine use it\n", dir,
                name, name);
         return CTL_OK;
@@ -222,6 +225,8 @@ static int add_by_ssh(const struct ctl *ctl, const char *name, const struct limi
         return ctl_error("cert add: %s/%s.key has no certificate: remove it if a command that was "
                          "killed has left it, or choose another name",
                          dir, name);
+    if (exists && !cert_name_check_files(ctl, dir, (const char *[]){name, NULL}, "cert add"))
+        return CTL_FAILED;
     if (!deploy_check(d, ctl->conf))
         return CTL_FAILED;
     if (!exists && add_uninterrupted(ctl, dir, name, &is, &msg) < 0)
@@ -243,9 +248,10 @@ static int renew_one(const char *dir, const char *name)
 }
 
 /* A node's machine key is renewed with it, because scripts that name each certificate do not know that one. */
-static int renew(const char *dir, char **names)
+static int renew(const struct ctl *ctl, const char *dir, char **names)
 {
     int status = CTL_OK;
+    (void)cert_name_check_files(ctl, dir, (const char *const *)names, "warning");
     for (; *names && status == CTL_OK; names++) {
         g_autofree char *machine = g_strconcat("machine-", *names, NULL);
         status = renew_one(dir, *names);
@@ -273,9 +279,7 @@ static bool read_revocable(const char *dir, const char *name, struct tls_cert *r
     struct errmsg msg;
     g_autofree char *path = g_strdup_printf("%s/%s.crt", dir, name);
     if (tls_read_cert(path, ret, &msg) < 0)
-        (void)ctl_error("%s; `cert list` shows the names. If another machine issued it, use `cert "
-                        "revoke` and `cert add`",
-                        msg.text);
+        (void)ctl_error("%s; `cert list` shows the names", msg.text);
     else if (ret->authority)
         (void)ctl_error("%s is the certificate authority: replace it with `cert rotate`", path);
     else if (ret->who.role == ROLE_NODE)
@@ -285,49 +289,38 @@ static bool read_revocable(const char *dir, const char *name, struct tls_cert *r
     return false;
 }
 
-/* The certificate that `which` names or has as its key. Of several, the file here is meant, unless that was
- * revoked before. Namesakes never stop `replace`, because a thief may have registered them.
- * NULL: the error was printed. */
-static const struct known_cert *choose(const GArray *all, const char *which, bool replaces)
+/* NULL: the error was printed. */
+static const struct known_cert *choose(const GArray *all, const char *dir, const char *which)
 {
-    const struct known_cert *file = NULL, *other = NULL;
-    g_autoptr(GString) keys = g_string_new(NULL);
-    unsigned n_others = 0;
-    for (guint i = 0; i < all->len; i++) {
-        const struct known_cert *k = KNOWN_CERT(all, i);
-        g_autofree char *key = g_strdup_printf("%016" PRIx64, k->is.who.key);
-        if (k->listed_ends && g_str_equal(key, which))
-            return k;
-        if (k->has_file && g_str_equal(k->name, which)) {
-            file = k;
-        } else if (!k->has_file && g_str_equal(k->name, which)) {
-            g_string_append_printf(keys, " %s", key);
-            other = k;
-            n_others++;
-        }
-    }
-    if (file && (!file->is_revoked || n_others == 0 || (replaces && n_others > 1))) {
-        if (n_others > 0)
-            (void)ctl_error("warning: other certificates named %s stay valid; `cert revoke KEY` "
-                            "takes their keys:%s",
-                            which, keys->str);
-        return file;
-    }
-    if (n_others > 1)
-        (void)ctl_error("several certificates are named %s; `cert revoke KEY` takes their keys:%s",
-                        which, keys->str);
-    if (n_others == 0)
-        (void)ctl_error("no valid certificate named %s is known: it may be revoked already. "
-                        "`cert list` shows the names; for a valid one that it lacks, "
-                        "copy %s.crt here from its issuer or holder",
-                        which, which);
-    return n_others == 1 ? other : NULL;
+    struct errmsg msg;
+    const struct known_cert *cert = cert_name_resolve(all, dir, which, &msg);
+    g_autofree char *others = cert_name_other_keys(all, which);
+    if (!cert)
+        (void)ctl_error("%s", msg.text);
+    else if (cert->has_file && others[0])
+        (void)ctl_error("warning: other certificates named %s stay valid; `cert revoke KEY` "
+                        "takes their keys:%s",
+                        which, others);
+    return cert;
 }
 
-/* Returns the one of `all` that was revoked. NULL: the error was printed. */
-static const struct known_cert *tell_revoked(struct ctl *ctl, const char *verb, GArray *all,
-                                             const char *which)
+/* The cluster lists a new key of `replace` once that has connected, but it is no namesake. Was it listed? */
+static bool forget_new_key(GArray *all, uint64_t key)
 {
+    const struct known_cert *k = known_certs_find(all, key);
+    if (!k || k->has_file)
+        return false;
+    g_array_remove_index(all, (guint)(k - KNOWN_CERT(all, 0)));
+    return true;
+}
+
+/* Returns the one of `all` that was revoked. NULL: the error was printed. Only `replace` gives `abandoned`: the new key
+ * of an earlier attempt, or zeros. */
+static const struct known_cert *tell_revoked(struct ctl *ctl, const char *dir, GArray *all,
+                                             const char *which, const struct tls_peer *abandoned)
+{
+    const bool replaces = abandoned != NULL;
+    const char *verb = replaces ? "replace" : "revoke";
     struct errmsg msg;
     struct client *CLEANUP(client_destroy) c = ctl_connect(ctl, true);
     if (!c)
@@ -336,13 +329,14 @@ static const struct known_cert *tell_revoked(struct ctl *ctl, const char *verb, 
     const int err = known_certs_sync(all, c, clock_deadline(timeout_ms), &msg);
     if (err < 0 && err != -ERR_FORMAT)
         return ctl_error("cert %s %s: %s", verb, which, msg.text), NULL;
-    const bool replaces = g_str_equal(verb, "replace");
-    /* `replace` asks with the new key, which must not be taken for the old one. */
-    const struct known_cert *own =
-        client_tls(c) ? known_certs_find(all, tls_ctx_self(client_tls(c))->key) : NULL;
-    if (own && !own->has_file && replaces)
-        g_array_remove_index(all, (guint)(own - KNOWN_CERT(all, 0)));
-    const struct known_cert *cert = choose(all, which, replaces);
+    if (replaces && client_tls(c))
+        (void)forget_new_key(all, tls_ctx_self(client_tls(c))->key);
+    if (replaces && forget_new_key(all, abandoned->key) &&
+        known_cert_revoke(c, abandoned, clock_deadline(timeout_ms), &msg) < 0)
+        (void)ctl_error("warning: the key of an earlier attempt stays valid: %s", msg.text);
+    const struct known_cert *cert = choose(all, dir, which);
+    if (!cert && replaces) /* the caller's own key may be the revoked one */
+        (void)ctl_error("revoke a thief's with `-c %s`, and then repeat this command", ctl->conf);
     if (!cert && err < 0)
         (void)ctl_error("%s", msg.text);
     g_autofree char *users = cert && !replaces ? lockout_describe_users(c, cert) : NULL;
@@ -360,7 +354,7 @@ static int revoke_cert(struct ctl *ctl, const char *dir, const char *which)
     if (files_exist("%s/%s.crt", dir, which) && !read_revocable(dir, which, &file))
         return CTL_FAILED;
     g_autoptr(GArray) all = known_certs_read(dir);
-    const struct known_cert *cert = tell_revoked(ctl, "revoke", all, which);
+    const struct known_cert *cert = tell_revoked(ctl, dir, all, which, NULL);
     if (!cert)
         return CTL_FAILED;
     if (known_cert_retire(cert, dir, &msg) < 0)
@@ -373,6 +367,31 @@ static int revoke_cert(struct ctl *ctl, const char *dir, const char *which)
     return CTL_OK;
 }
 
+/* Finds whom `replace` gives a new key, so that a refusal comes before that is made. With a file here, the cluster
+ * need not accept the caller. False: the error was printed. */
+static bool find_holder(const struct ctl *ctl, const char *dir, const char *name,
+                        uint64_t abandoned_key, struct tls_cert *ret)
+{
+    struct errmsg msg;
+    const bool has_file = files_exist("%s/%s.crt", dir, name);
+    if (has_file && !read_revocable(dir, name, ret))
+        return false;
+    g_autoptr(GArray) all = known_certs_read(dir);
+    if (known_certs_try_sync(all, ctl, &msg) < 0) {
+        if (!has_file)
+            (void)ctl_error("cert replace: there is no %s/%s.crt, and %s", dir, name, msg.text);
+        return has_file;
+    }
+    (void)forget_new_key(all, abandoned_key);
+    const struct known_cert *cert = cert_name_resolve(all, dir, name, &msg);
+    if (!cert)
+        return ctl_error("%s", msg.text), false;
+    if (!g_str_equal(cert->name, name))
+        return ctl_error("cert replace: give a name; only `cert revoke` takes a key"), false;
+    *ret = cert->is;
+    return true;
+}
+
 /* An administrator asks with the new certificate: the old one may be the caller's own, or the thief may
  * have revoked that. */
 static int replace(struct ctl *ctl, const char *dir, const char *name)
@@ -380,16 +399,20 @@ static int replace(struct ctl *ctl, const char *dir, const char *name)
     struct errmsg msg;
     struct tls_cert old;
     g_autofree char *next_conf = NULL;
-    if (!read_revocable(dir, name, &old))
+    const struct tls_peer abandoned = cluster_cert_prepared(dir, name);
+    if (!find_holder(ctl, dir, name, abandoned.key, &old))
         return CTL_FAILED;
     if (cluster_cert_prepare(dir, ctl->conf, name, &old.who, &next_conf, &msg) < 0)
         return ctl_error("%s", msg.text);
     struct ctl as = *ctl;
     as.conf = old.who.role == ROLE_ADMIN ? next_conf : ctl->conf;
     g_autoptr(GArray) all = known_certs_read(dir);
-    if (!tell_revoked(&as, "replace", all, name))
+    if (!tell_revoked(&as, dir, all, name, &abandoned))
         return CTL_FAILED;
     if (cluster_cert_commit(dir, name, &msg) < 0)
+        return ctl_error("%s; run the command again", msg.text);
+    if (!files_exist("%s/%s.conf", dir, name) &&
+        cluster_cert_add_conf(dir, ctl->conf, name, old.who.role, &msg) < 0)
         return ctl_error("%s; run the command again", msg.text);
     printf(
         "The old key of %s is revoked. Copy the new %s/%s.crt and %s.key to where they are used.\n"
@@ -471,7 +494,7 @@ int cmd_cert(struct ctl *ctl, const struct ctl_command *self, int argc, char **a
     if (strcmp(verb, "add") == 0 && argc == 3)
         return add(ctl, dir, argv[2], &l);
     if (strcmp(verb, "renew") == 0 && argc > 2)
-        return renew(dir, argv + 2);
+        return renew(ctl, dir, argv + 2);
     if (strcmp(verb, "revoke") == 0 && argc == 3)
         return revoke_cert(ctl, dir, argv[2]);
     if (strcmp(verb, "replace") == 0 && argc == 3)

@@ -5,6 +5,7 @@
 #include "cluster/base/clock.h"
 #include "cluster/base/level.h"
 #include "cluster/base/search.h"
+#include "cluster/ctl/cert_name.h"
 #include "cluster/setup/machine_key.h"
 #include "cluster/survey/records.h"
 #include "cluster/survey/session_list.h"
@@ -209,9 +210,10 @@ static int revoke_unless_used(struct lockout *l, const struct known_cert *cert, 
         return 0;
     }
     if (!cert->is_revoked && silent) {
+        g_autofree char *which = cert_name_argument(l->certs, l->cmd->dir, cert);
         printf("The key %s stays valid, because n%u has not reported whether its machine uses it.\n"
                "If it does not, run: raftfsctl cert revoke %s\n",
-               cert->name, silent, cert->name);
+               cert->name, silent, which);
         return 0;
     }
     int err = known_cert_revoke(l->cmd->client, &cert->is.who, next_deadline(l), msg);
@@ -227,8 +229,9 @@ static void describe_key(struct lockout *l, const struct known_cert *cert, GStri
     const char *kind = cert->is.who.role == ROLE_ADMIN     ? " (administrator)"
                        : g_str_equal(cert->name, "client") ? " (shared)"
                                                            : "";
+    g_autofree char *which = cert_name_argument(l->certs, l->cmd->dir, cert);
     g_string_append_printf(out, "  %s.key%s: raftfsctl cert %s %s%s\n%s", cert->name, kind,
-                           cert->has_file ? "replace" : "revoke", cert->name,
+                           cert->has_file ? "replace" : "revoke", which,
                            nodes[0] || mounts[0] ? "; used by" : "", mounts);
     if (nodes[0])
         g_string_append_printf(out, "    client.conf on%s\n", nodes);

@@ -197,6 +197,14 @@ int cluster_cert_prepare(const char *dir, const char *admin_conf, const char *na
     return err;
 }
 
+struct tls_peer cluster_cert_prepared(const char *dir, const char *name)
+{
+    g_autofree char *path = path_of(dir, name, "crt" NEXT);
+    struct tls_cert cert;
+    struct errmsg msg;
+    return tls_read_cert(path, &cert, &msg) == 0 ? cert.who : (struct tls_peer){0};
+}
+
 int cluster_cert_commit(const char *dir, const char *name, struct errmsg *msg)
 {
     static const char *const suffixes[] = {"key", "crt"}; /* this one last: it can be repeated */

@@ -46,6 +46,8 @@ NODISCARD int cluster_cert_commit(const char *dir, const char *name, struct errm
 /* name "ca" is the authority's own. */
 NODISCARD int cluster_cert_renew(const char *dir, const char *name, struct errmsg *msg);
 
+/* The holder of a key that was prepared but not committed, or zeros. */
+struct tls_peer cluster_cert_prepared(const char *dir, const char *name);
 /* Puts the files of a revoked certificate aside, so that its name is free again. */
 NODISCARD int cluster_cert_retire(const char *dir, const char *name, struct errmsg *msg);
 

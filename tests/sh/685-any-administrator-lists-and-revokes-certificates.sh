@@ -33,13 +33,38 @@ wait_for 30 is_listed 'guest  *guest, read-only .* /home/ann as 1000:100' || fai
 expect_fail ops cert revoke nobody -- "no valid certificate named nobody"
 expect_fail raftfsctl -c cluster/client.conf cert revoke guest -- "admin.conf"
 
-say "an outdated file does not hide the present key"
-ctl cert replace client >cert.log && ops cert revoke client && is_locked_out cluster || fail "revoke client"
+say "the name of an outdated file does not pass on to the present key"
+key_of() { is_listed "$1" | sed -n 's/.*key \(.*\))/\1/p'; }
+ctl cert replace client >cert.log && key=$(key_of client) || fail "replace client"
+for verb in revoke replace; do expect_fail ops cert $verb client -- "keys: $key"; done
+has_access cluster && [ ! -e second/client.key.next ] || fail "a refusal has changed something"
+ops cert renew client 2>&1 | grep "is revoked" && ops bundle client 2>&1 >bundle | grep "is revoked" || fail "no warning"
+ops cert revoke "$key" && is_locked_out cluster || fail "revoke client"
+
+say "nor does a repeated command reach a namesake"
+add pair
+ops cert add pair && key=$(key_of pair) && ops cert revoke pair || fail "revoke pair"
+for verb in revoke replace; do expect_fail ops cert $verb pair -- "keys: $key"; done
+has_access cluster pair || fail "the namesake was revoked"
+
+say "the only one of a name is replaced without its file"
+add single
+ops cert replace single && has_access second single && is_locked_out cluster single || fail "replace single"
+
+say "a namesake does not keep a valid administrator from being replaced"
+rm -f second/admin.*
+ops cert add admin --admin && ctl cert replace admin && has_access second admin || fail "replace admin"
+
+say "a revoked one is told the way back, which leaves no spare key"
+ops cert revoke "$(key_of admin)" || fail "revoke admin"
+expect_fail ctl cert replace admin -- "admin.conf.next"
+raftfsctl -c cluster/admin.conf.next cert revoke "$(sed -n 's/.*keys: //p' .err)" && ctl cert replace admin || fail "no way back"
+same "$(key_of admin | wc -l)" 1 "valid keys named admin"
 
 say "two of one name are told apart by their keys"
 add twin
 ops cert add twin 2>&1 | grep "named twin too" || fail "no warning"
-ops cert revoke "$(is_listed twin | sed -n 's/.*key \(.*\))/\1/p')" || fail "revoke by key"
+ops cert revoke "$(key_of twin)" || fail "revoke by key"
 is_locked_out cluster twin && has_access second twin || fail "the wrong one was revoked"
 
 say "cert list registers what was added offline; the long form needs two pages"

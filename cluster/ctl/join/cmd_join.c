@@ -6,6 +6,7 @@
 #include <unistd.h>
 #include "cluster/base/fd.h"
 #include "cluster/base/net/tlsgen.h"
+#include "cluster/ctl/cert_name.h"
 #include "cluster/ctl/commands.h"
 #include "cluster/ctl/join/join.h"
 #include "cluster/setup/bundle_pack.h"
@@ -56,6 +57,7 @@ int cmd_bundle(struct ctl *ctl, const struct ctl_command *self, int argc, char *
             "bundle: --with-ca is for an administrator: `cert add NAME --admin` makes one");
     if (with_ca && bundle_pack_ca(b, &msg) < 0)
         return ctl_error("bundle: %s", msg.text);
+    (void)cert_name_check_files(ctl, dir, (const char *const *)argv + 1, "warning");
     g_autofree char *text = bundle_encode(b);
     if (fd_write_all(STDOUT_FILENO, bytes_str(text)) < 0)
         return ctl_error("bundle: standard output: %s", strerror(errno));
