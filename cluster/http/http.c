@@ -7,13 +7,18 @@
 #include <signal.h>
 #include <string.h>
 #include <unistd.h>
+#include "cluster/base/fd.h"
+#include "cluster/base/log.h"
+#include "cluster/base/net/name_watch.h"
 #include "cluster/base/net/tls.h"
+#include "cluster/base/periodic.h"
 #include "cluster/http/auth.h"
 
 /* A browser opens six. With so many open, no other is served until one ends. */
 #define CONNECTIONS_MAX   32u
 #define IDLE_SECONDS      10u
 #define CONNECTION_MEMORY ((size_t)KIB(16)) /* a request's head must fit */
+#define FOLLOW_MS         1000u
 #define PRIORITIES        "NORMAL:-VERS-ALL:+VERS-TLS1.3"
 
 #define TEXT "text/plain; charset=utf-8"
@@ -23,12 +28,15 @@ struct http {
     int fd; /* -1: the daemon has it */
     uint16_t port;
     struct tls_ctx *tls; /* whom it answers; NULL: plain HTTP, on loopback */
-    char *cert_file, *key_file;
+    char *cert_file, *key_file, *ca_file;
     char *cert, *key, *ca; /* the texts */
     bool (*is_revoked)(void *ctx, const struct tls_peer *who);
     void *ctx;
     GArray *pages;
     struct MHD_Daemon *daemon;
+    struct addr_sock bound;
+    struct name_watch *name;  /* NULL: it stays where it is */
+    struct periodic follower; /* replaces the daemon when the name has moved */
 };
 
 /* --- certificates ----------------------------------------------------------------------------- */
@@ -205,19 +213,20 @@ static int open_socket(struct http *h, const struct addr_sock *s, struct errmsg 
         bind(h->fd, &s->any, s->len) < 0 || getsockname(h->fd, &own.any, &own.len) < 0)
         return errmsg_set(msg, -ERR_IO, "http %s: %s", h->address, strerror(errno));
     addr_of_sockaddr(&own.any, own.len, &bound);
-    h->port = bound.port;
+    if (!h->port)
+        h->port = bound.port;
     return 0;
 }
 
-static int load_tls(struct http *h, const struct http_options *o, struct errmsg *msg)
+static int load_tls(struct http *h, struct errmsg *msg)
 {
-    int err = tls_ctx_create(o->cert, o->key, o->ca, msg, &h->tls);
+    struct tls_ctx *CLEANUP(tls_ctx_destroy) tls = NULL;
+    int err = tls_ctx_create(h->cert_file, h->key_file, h->ca_file, msg, &tls);
     if (err < 0)
         return errmsg_prefix(msg, err, "http %s", h->address);
-    h->cert_file = g_strdup(o->cert);
-    h->key_file = g_strdup(o->key);
-    if (!read_own(h) || !g_file_get_contents(o->ca, &h->ca, NULL, NULL))
+    if (!read_own(h) || !g_file_get_contents(h->ca_file, &h->ca, NULL, NULL))
         return errmsg_set(msg, -ERR_IO, "http %s: cannot read the certificates", h->address);
+    h->tls = TAKE(tls);
     return 0;
 }
 
@@ -260,7 +269,12 @@ int http_create(const struct http_options *o, struct http **ret, struct errmsg *
     h->is_revoked = o->is_revoked;
     h->ctx = o->ctx;
     h->pages = g_array_new(FALSE, FALSE, sizeof(struct http_page));
-    err = auth_is_loopback(&sock) ? 0 : load_tls(h, o, msg);
+    h->cert_file = g_strdup(o->cert);
+    h->key_file = g_strdup(o->key);
+    h->ca_file = g_strdup(o->ca);
+    h->bound = sock;
+    h->name = o->ca ? name_watch_create(o->address) : NULL;
+    err = auth_is_loopback(&sock) ? 0 : load_tls(h, msg);
     if (err == 0)
         err = open_socket(h, &sock, msg);
     if (err < 0) {
@@ -277,7 +291,7 @@ void http_add(struct http *h, const struct http_page *page)
     g_array_append_val(h->pages, *page);
 }
 
-int http_start(struct http *h, struct errmsg *msg)
+static int start_daemon(struct http *h, struct errmsg *msg)
 {
     const struct MHD_OptionItem tls[] = {
         {MHD_OPTION_HTTPS_CERT_CALLBACK2, 0, (void *)show_own},
@@ -288,7 +302,7 @@ int http_start(struct http *h, struct errmsg *msg)
     const unsigned flags = MHD_USE_AUTO_INTERNAL_THREAD | MHD_USE_ITC;
     sigset_t all, old;
     if (h->tls) {
-        ASSERT(!the_http);
+        ASSERT(!the_http || the_http == h);
         the_http = h;
     }
     if (listen(h->fd, (int)CONNECTIONS_MAX) < 0)
@@ -307,10 +321,53 @@ int http_start(struct http *h, struct errmsg *msg)
     return 0;
 }
 
+/* Never to loopback, where it would ask for no certificate. */
+static bool must_move(const struct http *h, const struct name_addresses *now)
+{
+    const int rank = h->daemon ? name_addresses_find(now, &h->bound) : -1;
+    return !auth_is_loopback(&now->all[0]) &&
+           (rank < 0 || (rank > 0 && name_address_is_provisional(&h->bound)));
+}
+
+static int move_to(struct http *h, const struct addr_sock *to, struct errmsg *msg)
+{
+    int err = open_socket(h, to, msg);
+    if (err == 0 && h->daemon)
+        MHD_stop_daemon(TAKE(h->daemon));
+    if (err == 0 && !h->tls)
+        err = load_tls(h, msg);
+    if (err == 0)
+        err = start_daemon(h, msg);
+    if (err == 0)
+        h->bound = *to;
+    close_fd(&h->fd);
+    return err;
+}
+
+static unsigned follow_name(void *http)
+{
+    struct http *h = http;
+    struct name_addresses now;
+    struct errmsg msg;
+    if (name_watch_poll(h->name, &now) && must_move(h, &now) && move_to(h, &now.all[0], &msg) < 0)
+        log_limited(LOG_WARN, "http address", "%s; the name has a new address", msg.text);
+    return FOLLOW_MS;
+}
+
+int http_start(struct http *h, struct errmsg *msg)
+{
+    int err = start_daemon(h, msg);
+    if (err == 0 && h->name && periodic_start(&h->follower, follow_name, h, FOLLOW_MS) < 0)
+        return errmsg_set(msg, -ERR_NO_MEMORY, "http %s: cannot start a thread", h->address);
+    return err;
+}
+
 void http_destroy(struct http *h)
 {
     if (!h)
         return;
+    periodic_stop(&h->follower);
+    name_watch_destroy(h->name);
     if (h->daemon)
         MHD_stop_daemon(h->daemon);
     if (the_http == h)
@@ -323,6 +380,7 @@ void http_destroy(struct http *h)
     g_free(h->address);
     g_free(h->cert_file);
     g_free(h->key_file);
+    g_free(h->ca_file);
     g_free(h->cert);
     g_free(h->key);
     g_free(h->ca);

@@ -13,7 +13,7 @@
  * On a loopback address it speaks plain HTTP to everybody on this machine, but only under names of
  * this machine: a page of another site whose name suddenly means 127.0.0.1 reads nothing. On any
  * other address it speaks TLS 1.3, and answers holders of a certificate of the cluster that was not
- * revoked.
+ * revoked. With certificates it follows a name to a new address, except to loopback.
  *
  * Its own certificate and those that it takes count as the files are now. One server in a process speaks
  * TLS.

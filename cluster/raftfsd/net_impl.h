@@ -31,6 +31,7 @@
 #include "cluster/base/log.h"
 #include "cluster/base/msg.h"
 #include "cluster/base/net/interface.h"
+#include "cluster/base/net/name_watch.h"
 #include "cluster/base/net/resolve.h"
 #include "cluster/base/net/tls.h"
 #include "cluster/raftfsd/net_uv.h"
@@ -103,11 +104,21 @@ struct uv_conn {
     char text[ADDR_TEXT_MAX + 40]; /* address, and name once known */
 };
 
-struct listener {
-    struct net_uv *net;
+struct listen_socket {
+    struct listener *listener;
+    struct addr_sock bound;
     int fd;
     uv_poll_t *poll;
-    bool local, paused;
+    bool paused;
+};
+
+/* One address of net_uv_bind. A name gets a further socket when its first address changes. */
+struct listener {
+    struct net_uv *net;
+    struct listen_socket sockets[NAME_ADDRESSES_MAX];
+    unsigned n_sockets;
+    struct name_watch *name; /* from net_uv_listen on; may be NULL */
+    bool local;
     char *path; /* of a Unix socket; else NULL */
     char address[ADDR_TEXT_MAX];
 };
@@ -166,7 +177,7 @@ void forward_copy(struct uv_conn *c, int status, int events); /* FORWARD: as the
 bool forward_may_read(const struct uv_conn *c);
 
 /* net_listen.c */
-void listener_resume(struct listener *l);
+void listener_tick(struct listener *l);
 void listener_close(struct listener *l);
 
 /* net_loan.c */

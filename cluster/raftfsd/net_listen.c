@@ -85,11 +85,12 @@ static void admit(struct listener *l, int fd, const struct addr *from)
 
 static void on_incoming(uv_poll_t *h, int status, int events)
 {
-    struct listener *l = h->data;
-    l->paused = status < 0; /* libuv polls no more after an error */
+    struct listen_socket *own = h->data;
+    struct listener *l = own->listener;
+    own->paused = status < 0; /* libuv polls no more after an error */
     for (int i = 0; i < ACCEPTS_MAX; i++) {
         struct addr_sock s = {.len = sizeof(s) - offsetof(struct addr_sock, any)};
-        int fd = accept4(l->fd, &s.any, &s.len, SOCK_NONBLOCK | SOCK_CLOEXEC);
+        int fd = accept4(own->fd, &s.any, &s.len, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (fd >= 0) {
             struct addr from;
             addr_of_sockaddr(&s.any, s.len, &from);
@@ -103,17 +104,15 @@ static void on_incoming(uv_poll_t *h, int status, int events)
         /* No descriptors (or memory): the poll would spin. Make room, and pause until the tick. */
         log_limited(LOG_WARN, "accept", "accept error=\"%s\"", strerror(errno));
         (void)evict_one(l->net);
-        uv_poll_stop(l->poll);
-        l->paused = true;
+        uv_poll_stop(own->poll);
+        own->paused = true;
         return;
     }
 }
 
-void listener_resume(struct listener *l)
+static void start_accepting(struct listen_socket *s)
 {
-    if (!l->paused)
-        return;
-    l->paused = uv_poll_start(l->poll, UV_READABLE, on_incoming) < 0;
+    s->paused = uv_poll_start(s->poll, UV_READABLE, on_incoming) < 0;
 }
 
 /* --- listening -------------------------------------------------------------------------------- */
@@ -174,6 +173,16 @@ static int open_socket(const struct addr_sock *s, const char *address, int *ret,
     return cannot_listen(address, saved, msg);
 }
 
+static void socket_init(struct listen_socket *s, struct listener *l, const struct addr_sock *bound,
+                        int fd)
+{
+    *s = (struct listen_socket){
+        .listener = l, .bound = *bound, .fd = fd, .poll = g_new0(uv_poll_t, 1)};
+    int r = uv_poll_init(l->net->loop, s->poll, fd);
+    ASSERT(r == 0);
+    s->poll->data = s;
+}
+
 int net_uv_bind(struct net_uv *n, const char *address, struct errmsg *msg)
 {
     struct addr addr;
@@ -202,13 +211,11 @@ int net_uv_bind(struct net_uv *n, const char *address, struct errmsg *msg)
         return err;
 
     struct listener *l = &n->listeners[n->n_listeners++];
-    *l = (struct listener){.net = n, .fd = fd, .local = addr.local, .poll = g_new0(uv_poll_t, 1)};
+    *l = (struct listener){.net = n, .n_sockets = 1, .local = addr.local};
     g_strlcpy(l->address, address, sizeof(l->address));
     if (addr.local)
         l->path = g_strdup(addr.host);
-    int r = uv_poll_init(n->loop, l->poll, fd);
-    ASSERT(r == 0);
-    l->poll->data = l;
+    socket_init(&l->sockets[0], l, &sock, fd);
     return 0;
 }
 
@@ -216,10 +223,11 @@ int net_uv_listen(struct net_uv *n, struct errmsg *msg)
 {
     for (unsigned i = 0; i < n->n_listeners; i++) {
         struct listener *l = &n->listeners[i];
-        if (listen(l->fd, BACKLOG) < 0)
+        if (listen(l->sockets[0].fd, BACKLOG) < 0)
             return cannot_listen(l->address, errno, msg);
-        l->paused = true;
-        listener_resume(l);
+        start_accepting(&l->sockets[0]);
+        if (!l->name)
+            l->name = name_watch_create(l->address);
     }
     return 0;
 }
@@ -229,10 +237,63 @@ static void on_handle_closed(uv_handle_t *h)
     g_free(h);
 }
 
+static void socket_finish(struct listen_socket *s)
+{
+    uv_close((uv_handle_t *)s->poll, on_handle_closed);
+    close(s->fd);
+}
+
+/* Former addresses stay while there is room: other machines may resolve the name differently. */
+static struct listen_socket *make_room(struct listener *l, const struct name_addresses *now)
+{
+    if (l->n_sockets < ARRAY_LEN(l->sockets))
+        return &l->sockets[l->n_sockets++];
+    struct listen_socket *s = &l->sockets[l->n_sockets - 1];
+    while (s > l->sockets && name_addresses_find(now, &s->bound) >= 0)
+        s--;
+    socket_finish(s);
+    return s;
+}
+
+static void follow_name(struct listener *l, const struct name_addresses *now)
+{
+    struct errmsg msg;
+    struct addr first;
+    int fd = -1;
+    for (unsigned i = 0; i < l->n_sockets; i++)
+        if (name_addresses_find(now, &l->sockets[i].bound) == 0)
+            return;
+    addr_of_sockaddr(&now->all[0].any, now->all[0].len, &first);
+    int err = open_socket(&now->all[0], l->address, &fd, &msg);
+    if (err == 0 && listen(fd, BACKLOG) < 0) {
+        err = cannot_listen(l->address, errno, &msg);
+        close(fd);
+    }
+    if (err < 0) {
+        log_limited(LOG_WARN, "new address", "%s; the name now means %s", msg.text, first.host);
+        return;
+    }
+    struct listen_socket *s = make_room(l, now);
+    socket_init(s, l, &now->all[0], fd);
+    start_accepting(s);
+    log_event(LOG_INFO, "listen name=\"%s\" address=%s", l->address, first.host);
+}
+
+void listener_tick(struct listener *l)
+{
+    struct name_addresses now;
+    if (name_watch_poll(l->name, &now))
+        follow_name(l, &now);
+    for (unsigned i = 0; i < l->n_sockets; i++)
+        if (l->sockets[i].paused)
+            start_accepting(&l->sockets[i]);
+}
+
 void listener_close(struct listener *l)
 {
-    uv_close((uv_handle_t *)l->poll, on_handle_closed);
-    close(l->fd);
+    name_watch_destroy(l->name);
+    for (unsigned i = 0; i < l->n_sockets; i++)
+        socket_finish(&l->sockets[i]);
     /* The socket's name stays: by now it may belong to a successor, and the next start takes over a
      * dead one (as it must after a crash). */
     g_free(l->path);

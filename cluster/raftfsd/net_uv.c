@@ -398,5 +398,5 @@ void net_uv_tick(struct net_uv *n)
         conn_die(c, -ERR_TIMEOUT);
     }
     for (unsigned i = 0; i < n->n_listeners; i++)
-        listener_resume(&n->listeners[i]);
+        listener_tick(&n->listeners[i]);
 }

@@ -38,7 +38,7 @@ void net_uv_set_handler(struct net_uv *n, const struct net_handler *handler);
 struct net *net_uv_net(struct net_uv *n);
 
 /* "host:port" or "unix:/path", any of up to 4. A path that nobody listens on is taken over. Nobody
- * can connect before net_uv_listen. */
+ * can connect before net_uv_listen. When a name gets another first address, it listens there too. */
 NODISCARD int net_uv_bind(struct net_uv *n, const char *address, struct errmsg *msg);
 NODISCARD int net_uv_listen(struct net_uv *n, struct errmsg *msg);
 
