@@ -3,10 +3,12 @@
 #include "cluster/base/level.h"
 #include "cluster/base/proto/delegation.h"
 #include "cluster/base/progress.h"
+#include "cluster/base/text/shorten.h"
 #include "cluster/client/impl.h"
 #include "cluster/client/local_node.h"
 
 #define END_TURN_MS 500
+#define NAME_BYTES  255 /* the nodes refuse a session with a longer name */
 
 int client_create_empty(const struct client_options *o, struct client **ret)
 {
@@ -14,7 +16,7 @@ int client_create_empty(const struct client_options *o, struct client **ret)
     int r;
 
     c->options = *o;
-    c->name = g_strdup(o->name ? o->name : "client");
+    c->name = g_strdup(shorten(o->name ? o->name : "client", NAME_BYTES).text);
     c->keeper_cancel.fd = -1;
     c->levels = (struct wire_levels){LEVEL_1, LEVEL_1};
     c->n_groups = 1; /* group 0 has every shard, until a node says otherwise */

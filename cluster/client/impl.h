@@ -32,6 +32,7 @@
 #include <pthread.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/net/slowness.h"
+#include "cluster/client/admission.h"
 #include "cluster/client/session_adopt.h"
 #include "cluster/client/client.h"
 #include "cluster/client/locality.h"
@@ -172,6 +173,10 @@ struct client {
     pthread_t keeper;
     struct client_cancel keeper_cancel;
     volatile struct client_journal *journal; /* or NULL */
+
+    client_admission_fn *on_admission; /* or NULL */
+    void *admission_ctx;
+    uint64_t admitted_by; /* lock; a bit for each of `nodes` whose last dial has succeeded */
 };
 
 /* One request, from its encoding to its answer. */
@@ -448,3 +453,6 @@ static inline bool deadline_over(uint64_t deadline_ns)
 
 /* announce.c: withdraws what client_announce has said. */
 void announce_finish(struct client *c);
+
+/* admission.c: takes the result of a dial. The lock is held. */
+void admission_note(struct client *c, unsigned node, int result);

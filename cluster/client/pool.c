@@ -188,6 +188,8 @@ static int open_one(struct client *c, struct client_call *call, uint64_t deadlin
 
     pthread_mutex_lock(&c->lock);
     n->n_opening[call->kind]--;
+    if (!own)
+        admission_note(c, call->node, r);
     if (r < 0 && !own && !dial.via)
         try_elsewhere(n, dial.address);
     if (x) {

@@ -63,6 +63,8 @@ restart_early_failures() { # UNIT
     done
 }
 
+# The generator has replaced a long mount point by a hash.
+if point=$(readlink "/run/systemd/generator/raftfs-paths/$1"); then set -- "$point"; fi
 case $(show LoadState "$1") in not-found | masked) exit 0 ;; esac
 start -- "$1" || exit 1
 seen=' ' status=0

@@ -303,7 +303,7 @@ static void warn_of_loopback(const struct daemon_conf *c)
     struct errmsg msg;
     for (unsigned i = 0; i < c->n_peers && c->n_listen == 1; i++)
         if (own_address_check_name(c->listen[0], c->peers[i].address, &msg) < 0) {
-            log_event(LOG_WARN, "listen: %s, and restart this node", msg.text);
+            log_event(LOG_WARN, "listen: %s", msg.text);
             return;
         }
 }
@@ -368,7 +368,7 @@ static int daemon_start(struct daemon *d, int parent_fd, struct errmsg *msg)
             web_service_start(&d->conf, d->conf_path, d->node, d->jobs, d->metrics, &d->pages, msg);
     }
     if (err == 0 && d->tls)
-        d->mounts = mount_watch_create();
+        d->mounts = mount_watch_create(d->conf.cluster);
     if (err == 0)
         err = net_uv_listen(host_net(d->host), msg);
     return err;

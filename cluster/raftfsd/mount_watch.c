@@ -6,24 +6,26 @@
 #include <sys/eventfd.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/fd.h"
+#include "cluster/base/net/refusal_mark.h"
 #include "cluster/base/periodic.h"
 #include "cluster/setup/mount_table.h"
 
 #define MOUNTS   "/proc/self/mounts"
-#define FSTAB_MS 5000  /* no event tells of a change to that file */
+#define FSTAB_MS 5000  /* no event tells of a change to that file, or of a refusal */
 #define PAUSE_MS 100   /* container hosts change their large table all the time */
 #define GRACE_MS 60000 /* for a mount that is under way */
 
 struct mount_watch {
     struct periodic thread;
     int mounts_fd, stop_fd;
+    uint64_t cluster;
     uint64_t complete_ms; /* when no mount was missing last */
-    _Atomic unsigned unsafe, missing;
+    _Atomic unsigned unsafe, missing, refused;
 };
 
 static bool is_unsafe(const GPtrArray *fstab, const struct mount_line *mount)
 {
-    if (!g_str_equal(mount->type, MOUNT_TYPE) ||
+    if (!mount_line_is_raftfs(mount) ||
         (mount_line_has(mount, "nosuid") && mount_line_has(mount, "nodev")))
         return false;
     /* Only fstab tells a private store, which no other machine writes to, from a cluster. */
@@ -43,13 +45,16 @@ static void count(struct mount_watch *w)
 {
     g_autoptr(GPtrArray) fstab = NULL;
     g_autoptr(GPtrArray) mounts = NULL;
-    unsigned unsafe = 0, missing = 0;
+    unsigned unsafe = 0, missing = 0, refused = 0;
     if (mount_table_read(MOUNTS, &mounts, NULL) < 0)
         return;
     if (mount_table_read(MOUNT_FSTAB, &fstab, NULL) < 0)
         fstab = mount_table_parse("");
-    for (guint i = 0; i < mounts->len; i++)
-        unsafe += is_unsafe(fstab, mounts->pdata[i]);
+    for (guint i = 0; i < mounts->len; i++) {
+        const struct mount_line *mount = mounts->pdata[i];
+        unsafe += is_unsafe(fstab, mount);
+        refused += mount_line_is_raftfs(mount) && refusal_mark_exists(w->cluster, mount->target);
+    }
     for (guint i = 0; i < fstab->len; i++) {
         const struct mount_line *line = fstab->pdata[i];
         missing += is_expected(fstab, line) && !mount_table_has_raftfs(mounts, line->target);
@@ -57,6 +62,7 @@ static void count(struct mount_watch *w)
     if (missing == 0)
         w->complete_ms = clock_mono_ms();
     w->unsafe = unsafe;
+    w->refused = refused;
     w->missing = clock_mono_ms() - w->complete_ms >= GRACE_MS ? missing : 0;
 }
 
@@ -70,9 +76,10 @@ static unsigned await_change(void *watch)
     return PAUSE_MS;
 }
 
-struct mount_watch *mount_watch_create(void)
+struct mount_watch *mount_watch_create(uint64_t cluster)
 {
     struct mount_watch *w = g_new0(struct mount_watch, 1);
+    w->cluster = cluster;
     w->mounts_fd = open(MOUNTS, O_RDONLY | O_CLOEXEC);
     w->stop_fd = eventfd(0, EFD_CLOEXEC);
     w->complete_ms = clock_mono_ms();
@@ -101,5 +108,7 @@ uint32_t mount_watch_counters(const struct mount_watch *w, struct counter *ret, 
         ret[n++] = (struct counter){bytes_str("mounts_unsafe"), w->unsafe};
     if (w && w->missing > 0 && n < max)
         ret[n++] = (struct counter){bytes_str("mounts_missing"), w->missing};
+    if (w && w->refused > 0 && n < max)
+        ret[n++] = (struct counter){bytes_str("mounts_refused"), w->refused};
     return n;
 }

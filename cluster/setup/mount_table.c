@@ -22,19 +22,40 @@ static char *take_field(const char **at)
     return g_string_free(field, FALSE);
 }
 
-static char *take_path(const char **at)
+static char *tidy_path(const char *path)
 {
-    g_autofree char *field = take_field(at);
-    return *field == '/' ? g_canonicalize_filename(field, NULL) : g_steal_pointer(&field);
+    return *path == '/' ? g_canonicalize_filename(path, NULL) : g_strdup(path);
+}
+
+/* mount(8) tries each type of a list. mount.fuse3 runs the subtype, or else what stands before a '#' in the source;
+ * then *source moves behind that. */
+static char *take_program(const char *types, const char **source)
+{
+    g_auto(GStrv) list = g_strsplit(types, ",", -1);
+    for (char **type = list; *type; type++) {
+        if (g_str_equal(*type, "raftfs")) /* by a link named mount.raftfs */
+            return g_strdup(*type);
+        if (g_str_has_prefix(*type, "fuse."))
+            return g_strdup(*type + strlen("fuse."));
+        if (g_str_equal(*type, "fuse") || g_str_equal(*type, "fuse3")) {
+            const char *program = *source, *end = strchrnul(program, '#');
+            *source = *end ? end + 1 : end;
+            return g_strndup(program, (size_t)(end - program));
+        }
+    }
+    return g_strdup("");
 }
 
 static struct mount_line *line_create(const char *text)
 {
     struct mount_line *line = g_new0(struct mount_line, 1);
     const char *at = text[strspn(text, BLANKS)] == '#' ? text + strlen(text) : text;
-    line->source = take_path(&at);
-    line->target = take_path(&at);
-    line->type = take_field(&at);
+    g_autofree char *device = take_field(&at), *target = take_field(&at), *types = take_field(&at);
+    const char *source = device;
+    line->program = take_program(types, &source);
+    line->source = tidy_path(source);
+    line->target = tidy_path(target);
+    line->type_end = (size_t)(at - text);
     g_autofree char *options = take_field(&at);
     line->options = g_string_new(options);
     line->options_end = (size_t)(at - text);
@@ -47,7 +68,7 @@ static void line_destroy(void *item)
     struct mount_line *line = item;
     g_free(line->source);
     g_free(line->target);
-    g_free(line->type);
+    g_free(line->program);
     g_string_free(line->options, TRUE);
     g_string_free(line->text, TRUE);
     g_free(line);
@@ -87,6 +108,16 @@ char *mount_table_format(const GPtrArray *table)
 
 /* --- lines --- */
 
+bool mount_line_is_raftfs(const struct mount_line *line)
+{
+    return g_str_equal(line->program, "raftfs") || g_str_has_suffix(line->program, "/raftfs");
+}
+
+static bool is_bind(const struct mount_line *line)
+{
+    return mount_line_has(line, "bind") || mount_line_has(line, "rbind");
+}
+
 struct mount_line *mount_table_find(const GPtrArray *table, const char *target)
 {
     for (guint i = table->len; i-- > 0;) {
@@ -100,12 +131,12 @@ struct mount_line *mount_table_find(const GPtrArray *table, const char *target)
 bool mount_table_has_raftfs(const GPtrArray *table, const char *target)
 {
     const struct mount_line *line = mount_table_find(table, target);
-    return line && g_str_equal(line->type, MOUNT_TYPE);
+    return line && mount_line_is_raftfs(line);
 }
 
 struct mount_line *mount_table_bound(const GPtrArray *fstab, const struct mount_line *line)
 {
-    if (!mount_line_has(line, "bind") && !mount_line_has(line, "rbind"))
+    if (!is_bind(line))
         return NULL;
     g_autofree char *path = g_strdup(line->source);
     for (char *slash; (slash = strrchr(path, '/')); *slash = '\0') {
@@ -118,8 +149,8 @@ struct mount_line *mount_table_bound(const GPtrArray *fstab, const struct mount_
 
 static bool is_cluster(const struct mount_line *line)
 {
-    return g_str_equal(line->type, MOUNT_TYPE) && !mount_line_has(line, "data") &&
-           (line->source[0] == '/' || mount_line_has(line, "conf"));
+    g_autofree char *conf = mount_line_conf(line);
+    return conf != NULL;
 }
 
 const struct mount_line *mount_table_cluster(const GPtrArray *fstab, const struct mount_line *line)
@@ -132,25 +163,59 @@ const struct mount_line *mount_table_cluster(const GPtrArray *fstab, const struc
 
 /* --- options --- */
 
+/* Returns what follows the name of its last occurrence, or NULL. Commas in quotes separate nothing. */
+static const char *find_option(const struct mount_line *line, const char *option)
+{
+    const char *found = NULL;
+    for (const char *p = line->options->str; *p; p += *p == ',') {
+        if (g_str_has_prefix(p, option) && strchr(",=", p[strlen(option)]))
+            found = p + strlen(option);
+        for (bool is_quoted = false; *p && (is_quoted || *p != ','); p++)
+            is_quoted ^= *p == '"';
+    }
+    return found;
+}
+
 bool mount_line_has(const struct mount_line *line, const char *option)
 {
-    for (const char *p = line->options->str; *p; p += strcspn(p, ","), p += *p == ',')
-        if (g_str_has_prefix(p, option) && strchr(",=", p[strlen(option)]))
-            return true;
-    return false;
+    return find_option(line, option) != NULL;
+}
+
+/* fs/fuse/options.c has the same rule. */
+char *mount_line_conf(const struct mount_line *line)
+{
+    static const char *const placeholders[] = {"", "none", "raftfs", "fuse", NULL};
+    const char *value = find_option(line, "conf");
+    if (!mount_line_is_raftfs(line) || is_bind(line) || mount_line_has(line, "data") ||
+        mount_line_has(line, "replicas") || mount_line_has(line, "backup"))
+        return NULL;
+    if (!value || *value != '=')
+        return g_strv_contains(placeholders, line->source) ? NULL : g_strdup(line->source);
+    g_autofree char *path = g_strndup(value + 1, strcspn(value + 1, ","));
+    return tidy_path(path);
+}
+
+bool mount_line_is_for_users(const struct mount_line *line)
+{
+    const char *user = find_option(line, "user"); /* user=NAME implies nothing */
+    return (user && *user != '=') || mount_line_has(line, "users") ||
+           mount_line_has(line, "owner") || mount_line_has(line, "group");
 }
 
 bool mount_line_is_retried(const struct mount_line *line)
 {
-    return g_str_equal(line->type, MOUNT_TYPE) && mount_line_has(line, "_netdev") &&
+    return mount_line_is_raftfs(line) && mount_line_has(line, "_netdev") &&
            !mount_line_has(line, "noauto");
 }
 
 bool mount_table_allows(const GPtrArray *fstab, const struct mount_line *line, const char *option)
 {
-    for (unsigned i = 0; line && i < BINDS_MAX; i++, line = mount_table_bound(fstab, line))
-        if (mount_line_has(line, option))
-            return true;
+    g_autofree char *opposite = g_strconcat("no", option, NULL);
+    for (unsigned i = 0; line && i < BINDS_MAX; i++, line = mount_table_bound(fstab, line)) {
+        const char *yes = find_option(line, option), *no = find_option(line, opposite);
+        if (yes || no)
+            return yes && (!no || yes > no);
+    }
     return false;
 }
 
@@ -163,7 +228,7 @@ static bool inherits_flags(const struct mount_line *line)
     for (size_t i = 0; i < ARRAY_LEN(flags); i++)
         if (mount_line_has(line, flags[i]))
             return false;
-    return !is_cluster(line);
+    return is_bind(line);
 }
 
 static void forbid(const GPtrArray *fstab, struct mount_line *line, const char *option)
@@ -184,4 +249,18 @@ bool mount_table_restrict(const GPtrArray *fstab, struct mount_line *line)
         forbid(fstab, line, "dev");
     }
     return line->text->len != before;
+}
+
+bool mount_table_is_doubtful(const GPtrArray *fstab, const struct mount_line *line, bool is_mounted)
+{
+    if (inherits_flags(line) || mount_line_is_for_users(line) ||
+        ((mount_line_has(line, "nosuid") || mount_line_has(line, "suid")) &&
+         (mount_line_has(line, "nodev") || mount_line_has(line, "dev"))))
+        return false;
+    const bool may_be_raftfs =
+        strstr(line->program, "raftfs") || (is_mounted && (line->program[0] || is_bind(line)));
+    for (unsigned i = 0; line && i < BINDS_MAX; i++, line = mount_table_bound(fstab, line))
+        if (mount_line_is_raftfs(line))
+            return false;
+    return may_be_raftfs;
 }

@@ -14,10 +14,11 @@
 
 /* The fields are unescaped. Those that are missing, and all of a comment, are empty. */
 struct mount_line {
-    char *source, *target, *type; /* absolute paths have no needless slashes */
+    char *program; /* of a FUSE filesystem, from `fuse.PROGRAM` or `PROGRAM#SOURCE`; else empty */
+    char *source, *target; /* absolute paths have no needless slashes */
     GString *options;
-    GString *text; /* as in the file, without the newline */
-    size_t options_end;
+    GString *text;                /* as in the file, without the newline */
+    size_t type_end, options_end; /* in the text */
 };
 
 GPtrArray *mount_table_parse(const char *text);
@@ -34,11 +35,20 @@ struct mount_line *mount_table_bound(const GPtrArray *fstab, const struct mount_
 /* The line of the cluster that `line` mounts or binds, or NULL. Private stores and backups are none. */
 const struct mount_line *mount_table_cluster(const GPtrArray *fstab, const struct mount_line *line);
 
+/* In any form that mount(8) accepts. cluster/install/generator.sh has the same rule. */
+bool mount_line_is_raftfs(const struct mount_line *line);
+/* The configuration file of the cluster that it mounts, or NULL; g_free it. */
+char *mount_line_conf(const struct mount_line *line);
+/* May users mount it? That implies nosuid and nodev. */
+bool mount_line_is_for_users(const struct mount_line *line);
 bool mount_line_has(const struct mount_line *line,
                     const char *option); /* with or without a value */
 /* Does `line`, or one that it binds, ask for `option`, which is "suid" or "dev"? */
 bool mount_table_allows(const GPtrArray *fstab, const struct mount_line *line, const char *option);
 /* Adds nosuid and nodev to a line that would allow them without asking. Has it changed? */
 bool mount_table_restrict(const GPtrArray *fstab, struct mount_line *line);
+/* May it need them, although it is not recognised, as with a wrapper script? `is_mounted`: its target has a raftfs. */
+bool mount_table_is_doubtful(const GPtrArray *fstab, const struct mount_line *line,
+                             bool is_mounted);
 /* Is it retried from the boot on? cluster/install/generator.sh has the same rule. */
 bool mount_line_is_retried(const struct mount_line *line);

@@ -14,6 +14,7 @@
 #include <unistd.h>
 #include "fs/fuse/mount.h"
 #include "cluster/base/fd.h"
+#include "cluster/base/text/shorten.h"
 
 extern char **environ;
 
@@ -29,7 +30,7 @@ bool mount_covers(const char *dir, const char *path)
 static bool is_raftfs(const char *path, bool below)
 {
     struct mntent m;
-    char line[16384];
+    char line[9 * PATH_MAX]; /* two paths, in which an escaped byte takes four */
     bool found = false;
     FILE *f = setmntent("/proc/self/mounts", "re");
 
@@ -108,23 +109,25 @@ int mount_point_prepare(const char *path, char **ret, struct errmsg *msg)
     int r = 0;
 
     if (!at)
-        return errmsg_set(msg, -ERR_NOT_FOUND, "mount point %s: %s", path, strerror(errno));
+        return errmsg_set(msg, -ERR_NOT_FOUND, "mount point %s: %s", SHORT_PATH(path),
+                          strerror(errno));
+    const struct shortened shown = shorten(at, 200);
     if (is_dead(at) && unmount_lazily(at) < 0) {
         r = errmsg_set(msg, -ERR_LOCKED,
-                       "mount point %s: a dead mount is in the way; run `fusermount3 -uz %s`", at,
-                       at);
+                       "mount point %s: a dead mount is in the way; run `fusermount3 -uz %s`",
+                       shown.text, shown.text);
         goto out;
     }
     if (stat(at, &st) < 0)
-        r = errmsg_set(msg, -ERR_NOT_FOUND, "mount point %s: %s; create it with `mkdir %s`", at,
-                       strerror(errno), at);
+        r = errmsg_set(msg, -ERR_NOT_FOUND, "mount point %s: %s; create it with `mkdir %s`",
+                       shown.text, strerror(errno), shown.text);
     else if (!S_ISDIR(st.st_mode))
-        r = errmsg_set(msg, -ERR_INVALID, "mount point %s: not a directory", at);
+        r = errmsg_set(msg, -ERR_INVALID, "mount point %s: not a directory", shown.text);
     else if (is_raftfs(at, false))
         r = errmsg_set(msg, -ERR_LOCKED,
                        "mount point %s: a raftfs is mounted there already; unmount it with "
                        "`fusermount3 -u %s` or choose another directory",
-                       at, at);
+                       shown.text, shown.text);
 out:
     if (r < 0)
         g_free(at);
@@ -153,7 +156,7 @@ int mount_check_data_dir(const char *mount_point, const char *data, struct errms
         r = errmsg_set(msg, -ERR_INVALID,
                        "data directory %s is under the mount point %s: choose another with "
                        "-o data=DIR",
-                       data, mount_point);
+                       SHORT_PATH(data), SHORT_PATH(mount_point));
     else if (is_raftfs(disk, true))
         r = errmsg_set(msg, -ERR_INVALID,
                        "data directory %s lies on a raftfs: choose one on a disk with -o data=DIR",
@@ -166,7 +169,7 @@ int mount_set_flags(const char *at, unsigned long flags, struct errmsg *msg)
 {
     if (mount(NULL, at, NULL, MS_REMOUNT | flags, NULL) == 0)
         return 0;
-    return errmsg_set(msg, -ERR_IO, "remount %s: %s%s", at, strerror(errno),
+    return errmsg_set(msg, -ERR_IO, "remount %s: %s%s", SHORT_PATH(at), strerror(errno),
                       errno == EPERM ? "; this requires root" : "");
 }
 
@@ -176,7 +179,8 @@ int mount_remount(const char *path, unsigned long flags, struct errmsg *msg)
     int r;
 
     if (!at || !is_raftfs(at, false))
-        r = errmsg_set(msg, -ERR_NOT_FOUND, "remount %s: no raftfs is mounted there", path);
+        r = errmsg_set(msg, -ERR_NOT_FOUND, "remount %s: no raftfs is mounted there",
+                       SHORT_PATH(path));
     else
         r = mount_set_flags(at, flags, msg);
     g_free(at);

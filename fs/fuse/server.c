@@ -14,8 +14,12 @@
 #include <errno.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/conf.h"
+#include "cluster/base/fd.h"
 #include "cluster/base/log.h"
 #include "cluster/base/net.h"
+#include "cluster/base/net/refusal_mark.h"
+#include "cluster/base/text/shorten.h"
+#include "cluster/client/admission.h"
 #include "fs/cache/cache.h"
 #include "fs/fuse/embedded.h"
 #include "fs/fuse/handles.h"
@@ -61,6 +65,22 @@ static void enter_start_dir(const char *conf_path)
     }
 }
 
+static void on_admission(void *server, int refusal)
+{
+    struct server *s = server;
+
+    if (refusal == 0)
+        close_fd(&s->refusal_mark);
+    if (refusal == 0 || s->refusal_mark >= 0)
+        return;
+    s->refusal_mark = refusal_mark_open(s->cluster, s->daemon.mount_point);
+    log_limited(LOG_WARN, "mount refused", "refused at=%s why=\"%s\"",
+                SHORT_PATH(s->daemon.mount_point),
+                refusal == -ERR_REMOVED ? "its certificate was revoked"
+                : refusal == -ERR_TLS   ? "a certificate has expired, or is of another authority"
+                                        : "its version does not fit the cluster");
+}
+
 static int start_client(struct server *s, struct errmsg *msg)
 {
     struct daemon *d = &s->daemon;
@@ -83,7 +103,12 @@ static int start_client(struct server *s, struct errmsg *msg)
                                      .listener = cache_listener(d->cache),
                                      .reads_locally = true,
                                      .polls = !s->options.sleeps};
-    return client_create(&o, &d->client, msg);
+    int r = client_create(&o, &d->client, msg);
+    if (r < 0)
+        return r;
+    s->cluster = client_cluster(d->client);
+    client_watch_admission(d->client, on_admission, s);
+    return 0;
 }
 
 static int start_store(struct server *s, struct errmsg *msg)
@@ -388,6 +413,7 @@ static int configure(struct server *s, struct errmsg *msg)
     int r = options_parse(&s->args, &s->options, msg);
 
     s->takes_over = told->fds[IPC_DEVICE] != 0;
+    s->refusal_mark = -1;
     s->daemon = (struct daemon){.mount_point = told->mount_point,
                                 .idmap = s->options.idmap,
                                 .max_read = s->options.max_read,

@@ -24,6 +24,8 @@ struct server {
     struct quiesce *quiesce;
     struct daemon daemon;
     struct relay *relay; /* a guest's; then the daemon has no volume */
+    uint64_t cluster;    /* of the client */
+    int refusal_mark;    /* -1 unless that cluster refuses it; under the client's lock */
 };
 
 /* The first server calls connect and then greet, a later one greet and then connect. */

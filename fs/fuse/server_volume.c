@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/log.h"
+#include "cluster/base/text/shorten.h"
 #include "fs/data/data.h"
 #include "fs/fuse/embedded.h"
 #include "fs/fuse/handles.h"
@@ -210,7 +211,7 @@ static int greet(struct server *s, struct errmsg *msg)
         return errmsg_set(msg, -ERR_CONFIG,
                           "idmap: this kernel has no ID-mapped FUSE mounts; they need Linux 6.12");
     if (r < 0)
-        return errmsg_set(msg, -ERR_IO, "cannot mount on %s: %s", s->daemon.mount_point,
+        return errmsg_set(msg, -ERR_IO, "cannot mount on %s: %s", SHORT_PATH(s->daemon.mount_point),
                           libfuse_log_cause("exited before it was mounted"));
     return 0;
 }

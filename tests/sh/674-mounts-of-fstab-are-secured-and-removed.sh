@@ -42,6 +42,7 @@ mount -a && is_safe /mnt/kv && is_safe /mnt/bound || fail "the lines: $(cat /etc
 say "a line whose path has a symbolic link is not passed over in silence"
 ln -s /mnt /srv/link && sed -i 's| /mnt/used | /srv/link/used |' /etc/fstab || fail "the link"
 raftfsctl fstab update | grep "warning: .*/srv/link is a symbolic link" || fail "no warning"
+expect_fail raftfsctl fstab update -- "/srv/link/used none"
 expect_fail raftfsctl fstab remove /mnt/kv -- "/srv/link is a symbolic link"
 sed -i 's| /srv/link/used | /mnt/used |' /etc/fstab
 
@@ -53,3 +54,20 @@ mount --bind /mnt/kv/part /mnt/unlisted || fail "bind"
 raftfsctl fstab remove /mnt/kv/ >remove.log 2>&1 && rmdir /mnt/kv /mnt/bound /mnt/used || fail "remove"
 same "$(cat /etc/fstab)" "# mine" "fstab"
 grep -q "warning: .*/mnt/unlisted" remove.log && umount /mnt/unlisted || fail "the remaining bind mount is not named"
+
+say "update, join and remove know the other forms of a line"
+conf=/srv/raftfs/client.conf
+for line in "raftfs#$conf /mnt/kv fuse rw" "$(command -v raftfs) /mnt/kv fuse3 conf=$conf,user=ann"; do
+    echo "$line" >/etc/fstab && mkdir -p /mnt/kv && mount /mnt/kv && ! is_safe /mnt/kv || fail "mount $line"
+    raftfsctl fstab update >update.log 2>&1 && is_safe /mnt/kv || fail "update $line"
+    raftfsctl bundle n1 --mount /mnt/kv | raftfsctl join --no-start >join.log 2>&1 || fail "join $line"
+    same "$(cat /etc/fstab)" "$line,nosuid,nodev" "fstab"
+    raftfsctl fstab remove /mnt/kv >remove.log 2>&1 && ! mountpoint -q /mnt/kv || fail "remove $line"
+done
+
+say "update names a line that it cannot handle, and secures the others"
+for line in "raftfs-new#$conf /mnt/new fuse" "$conf mnt/new fuse.raftfs"; do
+    printf '%s\n' "$line" "$conf /mnt/kv fuse.raftfs noauto" >/etc/fstab
+    expect_fail raftfsctl fstab update -- "line 1 ($line)"
+    grep -q noauto,nosuid /etc/fstab || fail "$(cat /etc/fstab)"
+done

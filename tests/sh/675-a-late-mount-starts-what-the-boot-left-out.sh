@@ -11,6 +11,15 @@ printf '%s\n' '/c /kv/a\0401 fuse.raftfs _netdev,nofail' '/c /lazy fuse.raftfs _
 LIBMOUNT_FSTAB=fstab sh "$top/cluster/install/generator.sh" units || fail "the generator"
 same "$(ls units/remote-fs.target.wants)" 'raftfs-mount@kv-a\x201.service' "the units"
 
+say "so are their other forms, and a path that is too long for a unit's name"
+long=/$(printf %0235d 0)
+hash=$(printf %s "$long" | sha256sum | cut -c 1-64)
+printf '%s _netdev\n' 'raftfs#/c /w fuse' '/opt/raftfs#/c /x fuse3' '/c /y fuse./opt/raftfs' 'sshfs#h:/raftfs /z fuse' \
+    "/c $long fuse.raftfs" >fstab
+LIBMOUNT_FSTAB=fstab sh "$top/cluster/install/generator.sh" more || fail "the generator"
+same "$(ls more/remote-fs.target.wants)" "$(printf 'raftfs-mount@%s.service\n' "$hash" w x y)" "the units"
+same "$(readlink "more/raftfs-paths/$hash.mount")" "$long" "the path"
+
 cat >table <<'END'
 gone.mount LoadState not-found
 boot.target Job 7

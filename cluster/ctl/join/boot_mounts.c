@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <sys/mount.h>
 #include <unistd.h>
+#include "cluster/base/text/shorten.h"
 #include "cluster/ctl/join/fstab.h"
 #include "cluster/ctl/join/mount_point.h"
 #include "cluster/ctl/join/subprocess.h"
@@ -92,7 +93,7 @@ static int check_real_path(const GPtrArray *fstab, const struct mount_line *line
             return errmsg_set(msg, -ERR_CONFIG,
                               "%s is a symbolic link: write the real path in " MOUNT_FSTAB
                               ", and repeat the command",
-                              path);
+                              SHORT_PATH(path));
         if (mount_table_cluster(fstab, mount_table_find(fstab, path)))
             break;
     }
@@ -131,13 +132,6 @@ static int restrict_running(const GPtrArray *fstab, const struct mount_line *lin
     return err;
 }
 
-/* fusermount3 demands that a user may write to the mount point. */
-static bool is_for_users(const struct mount_line *line)
-{
-    return mount_line_has(line, "user") || mount_line_has(line, "users") ||
-           mount_line_has(line, "owner") || mount_line_has(line, "group");
-}
-
 int boot_mounts_secure(const char *point, GString *report, struct errmsg *msg)
 {
     g_auto(selection) s = {0};
@@ -145,7 +139,7 @@ int boot_mounts_secure(const char *point, GString *report, struct errmsg *msg)
     for (guint i = 0; i < s.lines->len; i++) {
         struct mount_line *line = s.lines->pdata[i];
         struct errmsg why;
-        if (is_for_users(line)) /* these options imply nosuid and nodev */
+        if (mount_line_is_for_users(line))
             continue;
         if (mount_table_restrict(s.fstab, line)) {
             err = save(&s, msg);
@@ -158,10 +152,41 @@ int boot_mounts_secure(const char *point, GString *report, struct errmsg *msg)
             g_string_append_printf(report,
                                    "warning: %s keeps its options until it is mounted again: %s\n",
                                    line->target, why.text);
-        if (mount_point_protect(line->target, &why) < 0)
+        /* fusermount3 demands that a user who mounts may write to the mount point. */
+        if (!mount_line_has(line, "setuid") && mount_point_protect(line->target, &why) < 0)
             g_string_append_printf(
                 report, "warning: while %s is not mounted, writes reach the local disk: %s\n",
                 line->target, why.text);
+    }
+    return err;
+}
+
+static int check_line(const GPtrArray *fstab, const struct mount_line *line, struct errmsg *msg)
+{
+    if (mount_table_is_doubtful(fstab, line, is_mounted(getpid(), line->target)))
+        return errmsg_set(msg, -ERR_CONFIG,
+                          "cannot tell whether it mounts a cluster: add nosuid,nodev to its "
+                          "options, and mount it again");
+    if (!mount_table_cluster(fstab, line) || mount_line_is_for_users(line))
+        return 0;
+    if (line->target[0] != '/')
+        return errmsg_set(msg, -ERR_CONFIG,
+                          "write the mount point as an absolute path, and repeat the command");
+    return check_real_path(fstab, line, msg);
+}
+
+int boot_mounts_check(struct errmsg *msg)
+{
+    g_autoptr(GPtrArray) fstab = NULL;
+    int err = mount_table_read(MOUNT_FSTAB, &fstab, msg);
+    for (guint i = 0; err == 0 && i < fstab->len; i++) {
+        const struct mount_line *line = fstab->pdata[i];
+        if (check_line(fstab, line, msg) < 0) {
+            /* Without the options, which may have secrets. */
+            g_autofree char *head = g_strndup(line->text->str, line->type_end);
+            return errmsg_prefix(msg, -ERR_CONFIG, MOUNT_FSTAB ", line %u (%s)", i + 1,
+                                 SHORT_PATH(head));
+        }
     }
     return err;
 }
@@ -206,7 +231,8 @@ static int unmount(const char *path, struct errmsg *msg)
     int err = units_exist() ? units_unmount(path, msg) : 0;
     if (err == 0 && is_mounted(getpid(), path) &&
         subprocess_run((const char *[]){"umount", path, NULL}, "", NULL, msg) != 0)
-        return errmsg_set(msg, -ERR_BUSY, "cannot unmount %s: `fuser -vm` names its users", path);
+        return errmsg_set(msg, -ERR_BUSY, "cannot unmount %s: `fuser -vm` names its users",
+                          SHORT_PATH(path));
     return err;
 }
 
@@ -218,7 +244,7 @@ int boot_mounts_remove(const char *point, GString *report, struct errmsg *msg)
         return errmsg_set(msg, -ERR_NOT_FOUND,
                           MOUNT_FSTAB " mounts no cluster on %s; if you have deleted the line, "
                                       "unmount it and run `chattr -i` on it",
-                          point);
+                          SHORT_PATH(point));
     for (guint i = 0; i < s.lines->len && err == 0; i++)
         err = check_real_path(s.fstab, s.lines->pdata[i], msg);
     if (err == 0 && units_exist()) /* it cannot stop the unit of a line that it has not read */
@@ -238,7 +264,7 @@ int boot_mounts_remove(const char *point, GString *report, struct errmsg *msg)
     for (guint i = 0; i < s.lines->len && err == 0; i++) {
         struct mount_line *line = s.lines->pdata[i];
         if (mount_point_unprotect(line->target, msg) < 0)
-            return errmsg_prefix(msg, -ERR_IO, "make %s writable", line->target);
+            return errmsg_prefix(msg, -ERR_IO, "make %s writable", SHORT_PATH(line->target));
         g_string_append_printf(removed, "removed %s from " MOUNT_FSTAB "\n", line->target);
         g_ptr_array_remove(s.fstab, line);
     }

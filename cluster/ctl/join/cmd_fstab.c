@@ -11,7 +11,9 @@
 static int update(GString *report, struct errmsg *msg)
 {
     int err = boot_mounts_secure(NULL, report, msg);
-    return err == 0 && units_exist() ? boot_mounts_start(NULL, false, report, msg) : err;
+    if (err == 0 && units_exist())
+        err = boot_mounts_start(NULL, false, report, msg);
+    return err < 0 ? err : boot_mounts_check(msg);
 }
 
 int cmd_fstab(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)

@@ -7,23 +7,12 @@
 #include <stdlib.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include "cluster/base/text/shorten.h"
 #include "cluster/setup/cluster_files.h"
 #include "cluster/setup/mount_table.h"
 
 #define AUTOMOUNT "x-systemd.automount"
 #define OPTIONS   "_netdev,nofail," AUTOMOUNT ",nosuid,nodev"
-
-DEFINE_CLEANUP(struct libmnt_table *, mnt_unref_table)
-
-static struct libmnt_fs *find(struct libmnt_table *table, const char *mount_point)
-{
-    return table ? mnt_table_find_target(table, mount_point, MNT_ITER_BACKWARD) : NULL;
-}
-
-static bool is_raftfs(struct libmnt_fs *fs)
-{
-    return fs && g_strcmp0(mnt_fs_get_fstype(fs), MOUNT_TYPE) == 0;
-}
 
 static int check_unused(const char *mount_point, struct errmsg *msg)
 {
@@ -32,7 +21,7 @@ static int check_unused(const char *mount_point, struct errmsg *msg)
     for (char *slash; (slash = strrchr(path, '/')); *slash = '\0')
         if (g_file_test(path, G_FILE_TEST_IS_SYMLINK))
             return errmsg_set(msg, -ERR_CONFIG, "%s is a symbolic link: give --mount the real path",
-                              path);
+                              SHORT_PATH(path));
     int err = files_check_writable("/etc", msg);
     if (err == 0 && !files_exist("%s", mount_point)) /* an earlier join has made it immutable */
         err = files_check_writable(mount_point, msg);
@@ -40,32 +29,36 @@ static int check_unused(const char *mount_point, struct errmsg *msg)
         !files_only(mount_point, (const char *const[]){NULL}))
         return errmsg_set(msg, -ERR_CONFIG,
                           "%s has files, which a mount would hide: choose an empty directory",
-                          mount_point);
+                          SHORT_PATH(mount_point));
     return err;
 }
 
 int fstab_check(const char *conf, const char *mount_point, struct fstab_state *ret,
                 struct errmsg *msg)
 {
-    struct libmnt_table *CLEANUP(mnt_unref_table) lines = mnt_new_table_from_file(MOUNT_FSTAB);
-    struct libmnt_table *CLEANUP(mnt_unref_table) mounts =
-        mnt_new_table_from_file("/proc/self/mountinfo");
-    struct libmnt_fs *line = find(lines, mount_point), *mount = find(mounts, mount_point);
-    if (line && !(is_raftfs(line) && mnt_fs_streq_srcpath(line, conf)))
+    g_autoptr(GPtrArray) lines = NULL;
+    g_autoptr(GPtrArray) mounts = NULL;
+    if (mount_table_read(MOUNT_FSTAB, &lines, msg) < 0 ||
+        mount_table_read("/proc/self/mounts", &mounts, msg) < 0)
+        return -ERR_IO;
+    const struct mount_line *line = mount_table_find(lines, mount_point);
+    const struct mount_line *mount = mount_table_find(mounts, mount_point);
+    g_autofree char *listed = line ? mount_line_conf(line) : NULL;
+    g_autofree char *wanted = g_canonicalize_filename(conf, NULL);
+    if (line && g_strcmp0(listed, wanted) != 0)
         return errmsg_set(msg, -ERR_CONFIG,
                           MOUNT_FSTAB
                           " has another line for %s: remove it, or choose another directory",
-                          mount_point);
+                          SHORT_PATH(mount_point));
     if (mount && !line)
         return errmsg_set(msg, -ERR_CONFIG,
                           "%s is mounted already: unmount it, or choose another directory",
-                          mount_point);
+                          SHORT_PATH(mount_point));
     int err = mount ? 0 : check_unused(mount_point, msg);
     if (err == 0)
-        *ret = (struct fstab_state){
-            .has_line = line != NULL,
-            .automounts = !line || mnt_fs_get_option(line, AUTOMOUNT, NULL, NULL) == 0,
-            .is_mounted = is_raftfs(mount)};
+        *ret = (struct fstab_state){.has_line = line != NULL,
+                                    .automounts = !line || mount_line_has(line, AUTOMOUNT),
+                                    .is_mounted = mount && mount_line_is_raftfs(mount)};
     return err;
 }
 

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include "cluster/base/conf.h"
 #include "cluster/base/fd.h"
+#include "cluster/base/text/shorten.h"
 #include "cluster/ctl/join/boot_mounts.h"
 #include "cluster/ctl/join/fstab.h"
 #include "cluster/ctl/join/units.h"
@@ -100,7 +101,7 @@ static int check_mount_point(const struct bundle *b, struct errmsg *msg)
         if (overlap(b->mount, dir))
             return errmsg_set(msg, -ERR_CONFIG,
                               "the mount point %s overlaps %s: choose another, such as /mnt/kv",
-                              b->mount, dir);
+                              SHORT_PATH(b->mount), dir);
     }
     return 0;
 }

@@ -18,5 +18,11 @@ void health_mounts(const struct health_view *v, GArray *ret)
                          "a mount of /etc/fstab is missing on the machine of n%u; see there: "
                          "journalctl -b -u '*.mount'",
                          n->node);
+        if (n->reply && status_counter(n->reply, "mounts_refused", 0) > 0)
+            findings_add(ret, HEALTH_WELL, "mount-refused", n->node,
+                         "a mount on the machine of n%u is refused, probably for a revoked or "
+                         "expired certificate; see there: journalctl -t raftfs, and \"Revoked "
+                         "mounts\" in raftfsctl(8)",
+                         n->node);
     }
 }

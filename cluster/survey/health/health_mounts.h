@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* health_mounts.h - notices (health.h) of mounts on the nodes' machines that allow setuid programs or
- * devices, or that are missing. Pure. */
+ * devices, or that are missing or refused. Pure. */
 #pragma once
 
 #include "cluster/survey/health/health.h"

@@ -11,6 +11,7 @@
 #include <sys/mount.h>
 #include <unistd.h>
 #include "cluster/base/log.h"
+#include "cluster/base/text/shorten.h"
 #include "fs/fuse/embedded.h"
 #include "fs/fuse/libfuse_log.h"
 #include "fs/fuse/mount.h"
@@ -148,7 +149,7 @@ int holdings_mount(struct holdings *h, uint32_t certificate, struct errmsg *msg)
     if (fuse_session_mount(h->session, h->told.mount_point) < 0) {
         fuse_session_destroy(TAKE(h->session));
         return errmsg_set(
-            msg, -ERR_IO, "cannot mount on %s: %s", h->told.mount_point,
+            msg, -ERR_IO, "cannot mount on %s: %s", SHORT_PATH(h->told.mount_point),
             libfuse_log_cause(
                 "check that /dev/fuse exists and that you can write to the directory"));
     }

@@ -58,6 +58,44 @@ TEST(a_mount_point_is_found_without_its_escapes_and_slashes)
     assert_true(mount_table_has_raftfs(table, "/mnt/a 1"));
 }
 
-T_MAIN(T(a_clusters_line_gets_nosuid_and_nodev), T(an_explicit_suid_or_dev_stays),
+TEST(every_form_of_a_clusters_line_is_restricted)
+{
+    static const char *const forms[] = {
+        "raftfs#/c /kv fuse rw",      "/opt/raftfs#/c /kv fuse3 rw",
+        "raftfs /kv fuse conf=/c",    "raftfs# /kv ext4,fuse conf=/c",
+        "/c /kv fuse./opt/raftfs rw", "/c /kv raftfs rw",
+        "c.conf /kv fuse.raftfs rw",  "/c /kv fuse.raftfs x-note=\"a,suid,nodev,data,b\"",
+    };
+    for (size_t i = 0; i < ARRAY_LEN(forms); i++) {
+        g_autofree char *restricted = g_strconcat(forms[i], ",nosuid,nodev", NULL);
+        becomes(forms[i], restricted);
+    }
+    stays("raftfs /p fuse rw\nraftfs#mine /q fuse replicas=3\nsshfs#h:/raftfs /s fuse rw");
+}
+
+TEST(the_last_of_two_opposite_options_counts)
+{
+    becomes(KV "suid,nosuid,nodev,dev\n/kv/a /a none bind,ro",
+            KV "suid,nosuid,nodev,dev\n/kv/a /a none bind,ro,nosuid");
+}
+
+static bool is_doubtful(const char *text, bool is_mounted)
+{
+    g_autoptr(GPtrArray) table = mount_table_parse(text);
+    return mount_table_is_doubtful(table, table->pdata[0], is_mounted);
+}
+
+TEST(an_unknown_line_is_doubtful_if_it_may_give_an_unsafe_raftfs)
+{
+    assert_true(is_doubtful("wrapper#/c /kv fuse rw", true));
+    assert_true(is_doubtful("/link/a /a none bind,ro", true));
+    assert_false(is_doubtful("wrapper#/c /kv fuse rw", false));
+    assert_false(is_doubtful("wrapper#/c /kv fuse nosuid,dev", true));
+    assert_false(is_doubtful("/p/a /a none bind,ro\nnone /p fuse.raftfs data=/d", true));
+}
+
+T_MAIN(T(every_form_of_a_clusters_line_is_restricted), T(the_last_of_two_opposite_options_counts),
+       T(an_unknown_line_is_doubtful_if_it_may_give_an_unsafe_raftfs),
+       T(a_clusters_line_gets_nosuid_and_nodev), T(an_explicit_suid_or_dev_stays),
        T(other_lines_stay_as_they_are), T(a_bind_mount_needs_them_only_if_it_has_flags_of_its_own),
        T(a_mount_point_is_found_without_its_escapes_and_slashes))

@@ -1,0 +1,31 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: cluster/client cluster/raftfsd cluster/survey fs/fuse
+# A mount on a node's machine is reported for as long as the cluster refuses it.
+. "$(dirname "$0")/lib.sh"
+need_fuse
+cluster_start "$(by_tier 1 3)"
+await_level cluster
+notices() { ctl health --json | jq -e "[.findings[] | select(.kind == \"mount-refused\" and .health == \"well\")] | length $1"; }
+has_logged() { grep "refused at=$T/$1 .*$2" mounts.log; }
+mount_as() { ctl cert add "$@" >cert.log && mount_with "$1" -o conf="$T/cluster/$1.conf" || fail "mount $1"; }
+
+say "idle mounts of each kind notice a revocation"
+mount_as writer
+mount_as reader --read-only
+mount_as guest --subtree /
+notices '== 0' || fail "$(ctl health)"
+for name in writer reader guest; do ctl cert revoke $name >cert.log 2>&1 || fail "revoke"; done
+for name in writer reader guest; do wait_for 60 has_logged $name revoked || fail "$name"; done
+wait_for 30 notices '> 0' || fail "$(ctl health)"
+
+say "a new key or an unmount ends the notice"
+ctl cert add writer >cert.log && unmount "$T/reader" && unmount "$T/guest" || fail "the remedies"
+wait_for 60 notices '== 0' || fail "$(ctl health)"
+
+say "so it is with a certificate of a former authority"
+mkdir old && cp -p cluster/ca.crt cluster/client.* old && sed -i "s|$T/cluster/|$T/old/|" old/client.conf || fail "copy"
+mount_with stale -o conf="$T/old/client.conf" || fail "mount"
+{ ctl cert rotate && ctl cert renew --all && ctl cert rotate --finish; } >cert.log || fail "rotate"
+wait_for 60 has_logged stale authority && wait_for 30 notices '> 0' || fail "$(ctl health)"
+cp cluster/ca.crt cluster/client.crt old && wait_for 60 notices '== 0' || fail "$(ctl health)"
