@@ -1,0 +1,152 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/fuse fs/guest fs/lock
+# Jobs write under a lock and end, while the group of their data hangs and that of their locks works. Their locks stay
+# until the data is stored. No other lock waits for that, nor for the data of a living program.
+. "$(dirname "$0")/lib.sh"
+. "$top/tests/lib/restart.sh"
+kinds=${RAFTFS_KINDS:-plain writeback guest}
+raftfsctl init "$T/cluster" --nodes 3 --port "$(free_port 3)" --groups 0 --shards 2 >init.log || fail "init"
+nodes_start 3
+await_level cluster
+for kind in $kinds second; do mount_kind "$kind"; done
+touch guest.log
+hanging=$(majority_without guest.log | grep -vx "$(leader)" | head -n 1)
+ctl group create --gid 1 --members "n$(leader)" && ctl --timeout 60 group join 1 || fail "the first group"
+ctl group create --gid 2 --members "n$hanging" && ctl --timeout 60 group join 2 >moved || fail "the second group"
+grep -q "1 shard: 1$" moved || fail "the second group has not got the second shard: $(cat moved)"
+cat >jobs.py <<'END'
+import fcntl, itertools, os, signal, sys, threading
+from callers import Program, await_all, new_file, start_calls, stopped
+
+node, mounts = int(sys.argv[1]), sys.argv[2:]
+OFFSETS = [stripe << 24 for stripe in range(1, 25)]  # a hash puts some into each shard
+SHARD_SHIFT = 53  # of an inode number
+names = map(str, itertools.count())
+
+
+def name_in_first_shard():
+    for name in names:
+        os.close(new_file(f"second/{name}"))
+        if os.stat(f"second/{name}").st_ino >> SHARD_SHIFT & 1 == 0:
+            return name
+
+
+def write(fd):
+    for offset in OFFSETS:
+        os.pwrite(fd, b"output", offset)
+
+
+def die():
+    os.kill(os.getpid(), signal.SIGKILL)
+
+
+def killed_with_flock(lock, out):
+    fcntl.flock(lock, fcntl.LOCK_EX)
+    write(out)
+    die()
+
+
+def killed_with_fcntl(lock, out):
+    fcntl.lockf(lock, fcntl.LOCK_EX)
+    write(out)
+    die()
+
+
+def exit_after_thread(lock, out):
+    fcntl.lockf(lock, fcntl.LOCK_EX)
+    writer = threading.Thread(target=write, args=(out,))
+    writer.start()
+    writer.join()
+    yield
+
+
+def child_is_killed(lock, out):
+    fcntl.lockf(lock, fcntl.LOCK_EX)
+    if os.fork() == 0:
+        write(out)
+        die()
+    os.wait()
+    yield
+    fcntl.lockf(lock, fcntl.LOCK_UN)
+
+
+def exit_beside_living_writer(lock, out):
+    os.close(out)
+    fcntl.lockf(lock, fcntl.LOCK_EX)
+    yield
+
+
+def unlock_without_writes(lock, out):
+    fcntl.flock(lock, fcntl.LOCK_EX)
+    fcntl.flock(lock, fcntl.LOCK_UN)
+
+
+def job(how, lock, out):
+    files = new_file(f"../{lock}"), new_file(f"../{out}")  # an exit closes them in this order
+    yield
+    yield from how(*files) or ()
+
+
+def prepare(how):
+    for mount in mounts:
+        lock, out = name_in_first_shard(), name_in_first_shard()
+        p = Program(mount, f"{how.__name__}-{lock}", job(how, lock, out))
+        p.mount, p.lock, p.out = mount, lock, out
+        yield p
+
+
+def is_unlocked(p):
+    with open(f"second/{p.lock}", "r+") as f:
+        try:
+            fcntl.flock(f, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            fcntl.lockf(f, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            return False
+    return True
+
+
+def is_stored_once_unlocked(p):
+    if not is_unlocked(p):
+        return False
+    with open(f"second/{p.out}", "rb") as f:
+        assert all(os.pread(f.fileno(), 6, offset) == b"output" for offset in OFFSETS), f"{p.dir} has unlocked too early"
+    return True
+
+
+def run_to_end(programs):
+    start_calls(programs)
+    await_all("ended", Program.has_ended, programs)
+
+
+killed = [list(prepare(how)) for how in (killed_with_flock, killed_with_fcntl)]
+waiting = [list(prepare(how)) for how in (child_is_killed, exit_after_thread)]
+later = [list(prepare(unlock_without_writes)) for _ in killed + waiting]
+beside = list(prepare(exit_beside_living_writer))
+
+with stopped(node):
+    for programs, witnesses in zip(killed + waiting, later):
+        if programs in killed:
+            run_to_end(programs)
+        else:
+            for p in programs:
+                p.go()
+            for p in programs:
+                p.await_step()
+            start_calls(programs)
+        run_to_end(witnesses)  # meanwhile an early unlock would have arrived
+        early = [p.dir for p in programs if is_unlocked(p)]
+        assert not early, f"these have unlocked with unstored data: {early}"
+    for p in beside:
+        p.go()
+        p.await_step()
+        write(new_file(f"{p.mount}/{p.out}"))
+    run_to_end(beside)
+    await_all("unlocked", is_unlocked, beside)
+await_all("unlocked", is_stored_once_unlocked, sum(killed + waiting, []), 60)
+await_all("ended", Program.has_ended, sum(waiting, []), 60)
+assert all(p.status == 0 for p in sum(waiting + later, beside))
+END
+# shellcheck disable=SC2086 # a list
+PYTHONPATH=$top/tests/lib python3 "$T/jobs.py" "$(node_pid "$hanging")" $kinds || fail "a lock has ended at the wrong time"
+for kind in $kinds; do unmount "$T/$kind" || fail "unmount"; done
