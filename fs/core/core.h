@@ -155,6 +155,7 @@ NODISCARD int volume_probe(struct volume *v, struct txn *t, unsigned ms);
 NODISCARD int volume_outcome(struct volume *v, int rc, uint64_t session);
 /* Whether an abandoned transaction may still change an inode or a name. */
 bool volume_is_in_doubt(struct volume *v);
+NODISCARD int volume_await_abandoned(struct volume *v); /* until none may; 0 or -EINTR */
 /* Sleeps briefly after the n-th lost race. 0 or -EINTR. */
 NODISCARD int volume_backoff(unsigned n);
 
@@ -162,6 +163,7 @@ NODISCARD int volume_backoff(unsigned n);
 void volume_freed(struct volume *v);
 /* Notes that removed files still wait for the answer of a mount that is slow to give it. */
 void volume_freeing_delayed(struct volume *v);
+bool volume_freeing_is_delayed(struct volume *v); /* or was a moment ago */
 /* Whether a write that began at began_ns and got ENOSPC is therefore worth a retry. The time is
  * bounded, because files may keep being deleted on nodes where that does not help. */
 bool volume_space_expected(struct volume *v, uint64_t began_ns);

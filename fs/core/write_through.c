@@ -293,3 +293,11 @@ bool volume_is_in_doubt(struct volume *v)
     write_through_settle(v);
     return __atomic_load_n(&v->core->n_in_doubt, __ATOMIC_SEQ_CST) > 0;
 }
+
+int volume_await_abandoned(struct volume *v)
+{
+    int rc = 0;
+    for (unsigned tries = 0; rc == 0 && volume_is_in_doubt(v); tries++)
+        rc = volume_backoff(tries);
+    return rc;
+}

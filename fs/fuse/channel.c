@@ -39,7 +39,7 @@ static bool long_setxattr; /* set by INIT */
 /* Of the request that this thread serves. */
 static _Thread_local enum fsetid_verdict fsetid;
 static _Thread_local bool may_be_fenced;
-static _Thread_local uint32_t lock_pid;
+static _Thread_local const struct fuse_in_header *current;
 static _Thread_local struct {
     bool asked; /* it was a STATX, and is served as a GETATTR */
     uint64_t birth_ns;
@@ -152,9 +152,9 @@ bool channel_may_be_fenced(void)
     return may_be_fenced;
 }
 
-uint32_t channel_lock_pid(void)
+const struct fuse_in_header *channel_request(void)
 {
-    return lock_pid;
+    return current;
 }
 
 /* The flags of an INIT of `n` bytes. Before Linux 5.17 the request ends where flags2 would begin. */
@@ -194,8 +194,7 @@ void channel_serve(const struct daemon *d, struct fuse_in_header *h, size_t n)
     if (statx_request.asked)
         h->opcode = FUSE_GETATTR;
     may_be_fenced = lock_fence_covers(h->opcode, h + 1);
-    if (h->opcode == FUSE_SETLK || h->opcode == FUSE_SETLKW)
-        lock_pid = ((const struct fuse_lk_in *)(h + 1))->lk.pid;
+    current = h;
     if (h->opcode == FUSE_TMPFILE)
         h->opcode = FUSE_CREATE; /* the same, with UNNAMED for a name */
     fsetid = verdict_of(h);

@@ -16,6 +16,7 @@
 #include "fs/fuse/base/caller_privilege.h"
 #include "fs/fuse/base/threads.h"
 #include "fs/fuse/base/interrupt.h"
+#include "fs/fuse/base/unlock_barrier.h"
 #include "fs/fuse/kcache/kcache.h"
 #include "fs/synth.h"
 #include "fs/volume.h"
@@ -49,6 +50,7 @@ struct daemon {
     struct kcache *kcache;
     struct node_ids *nodes;
     struct lock_owners *lock_owners;
+    struct unlock_barrier *barrier;
     struct threads *threads;
     struct fuse_session *session;
     struct intake *intake; /* of its device */
@@ -86,8 +88,10 @@ struct request {
     enum waiting waits;
     _Atomic bool attempts; /* as in struct caller_wait */
     enum request_kind kind;
+    struct barrier_request barrier;
+    bool left_early; /* a FLUSH that has not waited for its file */
     struct {
-        struct volume_file *file; /* or NULL */
+        struct vnode *file; /* or NULL */
         uint64_t progress, advanced_ns;
     } flush;          /* watch lock */
     bool lasts;       /* attributes in the answer may have a timeout (attr_cache_grant) */
@@ -105,8 +109,9 @@ void request_begin(struct request *r, fuse_req_t req);
 /* The same for one that base/lock_fence.h may cover. False: it is refused, and has ended. */
 NODISCARD bool request_begin_change(struct request *r, fuse_req_t req);
 NODISCARD bool request_waits(struct request *r, enum waiting what); /* false: too many do */
-/* An exiting caller waits while this file's flush advances. The file is borrowed until the reply. */
-void request_flushes(struct request *r, struct volume_file *file);
+/* An exiting caller waits while this file's flush advances. The file is borrowed until the reply or the next call.
+ * Returns the previous one, or NULL. */
+struct vnode *request_flushes(struct request *r, struct vnode *file);
 void request_groups(struct request *r); /* fills who.groups: reads /proc, so only where needed */
 /* With -o idmap the kernel names a caller only as the owner of a new inode, and never says which mapping it came
  * through. So `who` starts without capabilities, and otherwise with CALLER_NO_ID. This makes it the calling process
@@ -235,6 +240,7 @@ const struct fuse_lowlevel_ops *daemon_ops(void); /* ops.c; called once */
 
 /* --- ops_lock.c --- */
 
+extern const struct barrier_ops locks_barrier_ops; /* for a struct volume and a struct request */
 void ops_lock_fill(struct fuse_lowlevel_ops *ops);
 /* FLUSH: a descriptor was closed, the locks of its process go. 0 or an errno. */
 NODISCARD int locks_closed(struct request *r, fuse_ino_t ino, const struct fuse_file_info *fi);
@@ -261,7 +267,7 @@ void channel_serve(const struct daemon *d, struct fuse_in_header *h, size_t n);
 enum fsetid_verdict { FSETID_UNTOLD, FSETID_GRANTED, FSETID_REFUSED };
 enum fsetid_verdict channel_fsetid(void);
 bool channel_may_be_fenced(void); /* lock_fence_covers that request */
-uint32_t channel_lock_pid(void);  /* the process, if it asks for a lock */
+const struct fuse_in_header *channel_request(void); /* itself, as the handlers see it */
 /* Before this thread answers a GETATTR, which may have been a STATX (fs/statx.h). */
 void channel_set_birth(uint64_t birth_ns);
 void channel_reply_attr(fuse_req_t req, const struct stat *st, double seconds); /* that answer */

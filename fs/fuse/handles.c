@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include "fs/data/data.h"
 #include "fs/fuse/base/slots.h"
+#include "fs/lock/lock.h"
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* guards these, and handle.refs */
 static GHashTable *handles;                              /* number -> struct handle */
@@ -176,6 +177,8 @@ void handles_restore(struct daemon *d)
         struct handle *h = add(d, records->pdata[i]);
         if (!kernel_has(d, h->record) || !reopen(d, h))
             handle_unref(h);
+        else if (lock_owners_has_handle(d->lock_owners, h->record->number))
+            barrier_inherit_locks(d->barrier, h->record->node, h->record->number);
     }
     report_losses(d);
     data_close_inherited(d->volume);

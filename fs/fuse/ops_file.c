@@ -321,13 +321,13 @@ static void op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
     if (!h) {
         lock_err = locks_closed(&r, ino, fi);
     } else if (h->file) {
-        const bool leaves = interrupt_is_leaving((pid_t)r.who.pid);
-        if (leaves && inode_has_buffers(r.d->volume, ino))
+        r.left_early = interrupt_is_leaving((pid_t)r.who.pid);
+        if (r.left_early && inode_has_buffers(r.d->volume, ino))
             interrupt_log_file((pid_t)r.who.pid, ino);
-        request_flushes(&r, h->file);
+        (void)request_flushes(&r, h->file->vn);
         page_cache_flush(&h->pages);
         lock_err = locks_closed(&r, ino, fi);
-        err = leaves ? -EINTR : volume_flush(h->file); /* a flush would keep this worker */
+        err = r.left_early ? -EINTR : volume_flush(h->file); /* a flush would keep this worker */
         if (err == 0 && h->is_spec && h->record->wrote)
             err = check_spec(h, ino);
     }
@@ -335,9 +335,10 @@ static void op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
     request_error(&r, err < 0 ? err : lock_err);
 }
 
-static void release(struct daemon *d, struct handle *h, fuse_ino_t ino)
+static void release(struct request *r, struct handle *h, fuse_ino_t ino)
 {
-    lock_owners_release(d->lock_owners, h->record->number, locks_release, d->volume);
+    if (barrier_wait(&r->barrier, r) == 0) /* else the mount ends, and its locks with it */
+        lock_owners_release(r->d->lock_owners, h->record->number, locks_release, r->d->volume);
     if (h->checked_earlier) {
         h->spec.overlay->ops->settled_again(h->spec.overlay->ctx, h->spec.name, &h->opener);
     } else if (h->file && h->is_spec && h->record->wrote && volume_flush(h->file) == 0) {
@@ -355,7 +356,7 @@ static void op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 
     request_begin(&r, req);
     if (h)
-        release(r.d, h, ino);
+        release(&r, h, ino);
     handle_unref(h);
     request_error(&r, 0);
 }

@@ -6,9 +6,37 @@
 #include <fcntl.h>
 #include <sys/file.h>
 #include "cluster/base/log.h"
+#include "fs/data/data.h"
 #include "fs/fuse/handles.h"
 #include "fs/lock/lock.h"
 #include "fs/fuse/base/slots.h"
+
+static bool is_stored(void *volume, uint64_t ino)
+{
+    return ino == BARRIER_TRANSACTIONS ? !volume_is_in_doubt(volume)
+                                       : !inode_has_buffers(volume, ino);
+}
+
+/* Does what the writer's close would have done. The file's handles report a failure. */
+static int store(void *request, uint64_t ino, uint64_t handle UNUSED)
+{
+    struct request *r = request;
+
+    if (ino == BARRIER_TRANSACTIONS)
+        return volume_await_abandoned(r->d->volume);
+    struct vnode *vn CLEANUP(vnode_put) = vnode_get(r->d->volume, ino);
+    struct vnode *own = request_flushes(r, vn);
+    const int err = vnode_flush(vn, FLUSH_CLOSE);
+    (void)request_flushes(r, own);
+    return err == -EINTR ? err : 0;
+}
+
+static bool is_cancelled(void *request UNUSED)
+{
+    return volume_backoff(0) < 0;
+}
+
+const struct barrier_ops locks_barrier_ops = {is_stored, store, is_cancelled};
 
 int locks_closed(struct request *r, fuse_ino_t ino, const struct fuse_file_info *fi)
 {
@@ -19,7 +47,7 @@ int locks_closed(struct request *r, fuse_ino_t ino, const struct fuse_file_info 
     slot_owe_unlock(true);
     (void)lock_owners_set(r->d->lock_owners, ino, &unlock, 0);
     volume_thread_cancel(NULL);
-    int err = volume_setlk(r->d->volume, ino, &unlock, false);
+    int err = barrier_wait(&r->barrier, r) ?: volume_setlk(r->d->volume, ino, &unlock, false);
     slot_owe_unlock(false);
     volume_thread_cancel(r->cancel);
     return err;
@@ -72,14 +100,17 @@ static void set_lock(fuse_req_t req, fuse_ino_t ino, const struct fuse_file_info
     int err = -ENOLCK;
 
     request_begin(&r, req);
-    lock->pid = channel_lock_pid(); /* libfuse tells no pid for an flock */
+    const struct fuse_lk_in *in = (const void *)(channel_request() + 1);
+    lock->pid = in->lk.pid; /* libfuse tells no pid for an flock */
     if (!unlock)
         (void)lock_owners_set(r.d->lock_owners, ino, lock, h->record->number);
     r.attempts = true;
     locks_thread_report(&r.attempts);
     /* An unlock waits for nobody, so that no signal ends it early. */
     if (!wait || unlock || request_waits(&r, WAITS_FOR_LOCK))
-        err = lock_owners_setlk(r.d->lock_owners, ino, lock, wait);
+        err = barrier_wait(&r.barrier, &r) ?: lock_owners_setlk(r.d->lock_owners, ino, lock, wait);
+    if (err == 0)
+        barrier_note_grant(&r.barrier);
     locks_thread_report(NULL);
     if (unlock && lock->flock && err == 0)
         (void)lock_owners_set(r.d->lock_owners, ino, lock, 0);

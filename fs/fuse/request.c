@@ -81,7 +81,7 @@ void *request_buffer(void)
 /* The lock is held, as in the next two. */
 static uint64_t stalled_ns(struct request *r, uint64_t now)
 {
-    const uint64_t progress = r->flush.file ? file_flush_progress(r->flush.file) : 0;
+    const uint64_t progress = r->flush.file ? r->flush.file->progress : 0;
 
     if (progress != r->flush.progress)
         r->flush.advanced_ns = now;
@@ -116,7 +116,7 @@ static void look_at(struct request *r)
         r->fired_ns = now;
         withdrawal_force(&r->withdrawal);
         if (r->flush.file)
-            interrupt_log_file((pid_t)r->who.pid, volume_file_ino(r->flush.file));
+            interrupt_log_file((pid_t)r->who.pid, r->flush.file->ino);
     }
     if (verdict == VERDICT_LEAVE || (r->fired_ns && now - r->fired_ns > INTERRUPT_PATIENCE_NS)) {
         r->answered = true;
@@ -197,7 +197,7 @@ void request_begin(struct request *r, fuse_req_t req)
     r->name = NULL;
     r->apart = false;
     r->reply = REPLY_OTHER;
-    r->lasts = r->interrupted = r->answered = r->ending = false;
+    r->lasts = r->interrupted = r->answered = r->ending = r->left_early = false;
     r->who = (struct volume_caller){.uid = ctx->uid,
                                     .gid = ctx->gid,
                                     .pid = (uint32_t)ctx->pid,
@@ -212,6 +212,7 @@ void request_begin(struct request *r, fuse_req_t req)
     r->fired_ns = 0;
     r->kind = slot_kind();
     r->flush = (__typeof__(r->flush)){.advanced_ns = r->began_ns};
+    barrier_begin(r->d->barrier, &r->barrier, channel_request(), r->kind);
     withdrawal_init(&r->withdrawal, r->cancel);
     pthread_mutex_lock(&r->d->watch->lock);
     g_ptr_array_add(r->d->watch->running, r);
@@ -306,11 +307,15 @@ struct volume_caller request_submitter(struct request *r)
                                              capable_on_mount(&process, CAP_FOWNER)};
 }
 
-void request_flushes(struct request *r, struct volume_file *file)
+struct vnode *request_flushes(struct request *r, struct vnode *file)
 {
     pthread_mutex_lock(&r->d->watch->lock);
+    struct vnode *previous = r->flush.file;
     r->flush.file = file;
+    if (previous)
+        r->flush.advanced_ns = clock_mono_ns();
     pthread_mutex_unlock(&r->d->watch->lock);
+    return previous;
 }
 
 /* After `ending` the watch leaves the request alone; after the second step no INTERRUPT of it is
@@ -332,6 +337,7 @@ bool request_end(struct request *r)
     pthread_mutex_lock(&w->lock);
     (void)g_ptr_array_remove_fast(w->running, r);
     pthread_mutex_unlock(&w->lock);
+    barrier_end(&r->barrier, r->fired_ns || r->left_early);
     withdrawal_finish(&r->withdrawal);
     g_free(r->groups);
     op_stats_end();

@@ -377,6 +377,7 @@ static void stop(struct server *s)
     snapdir_destroy(d->snapdir);
     node_ids_destroy(d->nodes);
     threads_destroy(d->threads);
+    barrier_destroy(d->barrier);
     lock_owners_destroy(d->lock_owners);
     client_destroy(d->client);
     mounted_backup_close(s->backup);

@@ -148,6 +148,19 @@ static void op_end(struct op *r)
         client_cancel_finish(&r->cancel);
 }
 
+/* Keeps an ended mount until the next tick. False: the volume is about to be closed, and the mount's locks end with its session. */
+static bool linger(struct guest *g)
+{
+    pthread_mutex_lock(&g->all->lock);
+    const bool lingers = !g->all->closing;
+    if (lingers) {
+        g->refs = 1;
+        g->all->lingering = g_slist_prepend(g->all->lingering, g);
+    }
+    pthread_mutex_unlock(&g->all->lock);
+    return lingers;
+}
+
 /* The last reference to an ended mount closes its files and releases its locks. */
 void guest_unref(struct guest *g)
 {
@@ -160,6 +173,11 @@ void guest_unref(struct guest *g)
         return;
     struct op r = {.guest = g};
     op_begin(&r); /* so that a stopping node does not wait for an unreachable group */
+    const bool has_unlocked = locks_release_all(&r);
+    op_end(&r);
+    if (!has_unlocked && linger(g))
+        return;
+    op_begin(&r);
     lockers_free(&r);
     handles_free(g);
     inodes_free(g);
@@ -208,6 +226,8 @@ static int execute(struct op *r)
         rc = -EROFS;
     if (rc == 0)
         rc = binding_run(r);
+    if (rc == -EINTR && ((r->kind->flags & OP_CHANGES) || r->head.opcode == FUSE_OPEN))
+        r->guest->aborts++;
     return rc == -EINTR && fence_has_cancelled(r) ? -GUEST_FENCED : rc;
 }
 
@@ -319,6 +339,11 @@ void guests_tick(struct guests *all, uint64_t now_ns)
     const uint64_t silence = GUEST_SILENCE_MS * UINT64_C(1000000);
     struct guest *g;
 
+    pthread_mutex_lock(&all->lock);
+    GSList *lingering = TAKE(all->lingering);
+    pthread_mutex_unlock(&all->lock);
+    for (; lingering; lingering = g_slist_delete_link(lingering, lingering))
+        guest_unref(lingering->data);
     while (now_ns > silence && (g = take_silent(all, now_ns - silence)))
         guest_unref(g);
     sweep_all(all, now_ns);
@@ -372,6 +397,7 @@ void guests_destroy(struct guests *all)
     if (!all)
         return;
     volume_on_evict(all->volume, NULL, NULL);
+    all->closing = true;
     guests_tick(all, UINT64_MAX);
     ASSERT(all->mounts->len == 0 && all->running->len == 0 && all->handles == 0);
     g_ptr_array_unref(all->mounts);

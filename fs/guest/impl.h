@@ -28,10 +28,11 @@ struct guests {
     struct volume *volume;
     pthread_mutex_t lock; /* guards the rest and each guest's tables; before volume.lock */
     GPtrArray *mounts;    /* struct guest */
+    GSList *lingering;    /* those that have ended, but must keep their locks for now */
     GPtrArray *running;   /* struct op */
     struct rng rng;
     unsigned handles, waiting;
-    bool cancelled;
+    bool cancelled, closing;
     pthread_cond_t op_ended;
     unsigned fenced; /* requests that wait for that */
 };
@@ -56,7 +57,8 @@ struct guest {
     GHashTable *handles;        /* struct handle */
     uint64_t last_handle;
     struct lock_owners *lockers;
-    GHashTable *held; /* locks.c */
+    GHashTable *held;        /* locks.c */
+    _Atomic uint64_t aborts; /* counts the changes that have ended with -EINTR */
     unsigned waiting;
     struct siphash_key owners; /* maps lock owners to ids that no other mount has */
 };
@@ -313,7 +315,9 @@ bool locks_held(struct guest *g, fs_ino ino);
 /* Whether it believes that it holds a lock of this file which has ended with the node's session. That lasts until it
  * releases the lock's handle. */
 bool locks_lost(struct guest *g, fs_ino ino);
-void lockers_free(struct op *r); /* and all locks of its mount */
+/* For a mount that has ended. False: not yet, because its changes could arrive under the locks' next holders. */
+bool locks_release_all(struct op *r);
+void lockers_free(struct op *r);
 /* For FLUSH: releases the locks of the process that closed a descriptor. 0 or an errno. */
 NODISCARD int locks_closed(struct op *r, uint64_t owner);
 /* For RELEASE: releases the locks that belong to the open file. */

@@ -4,7 +4,7 @@
  * all guests of a node are one mount, so lock owners are mapped to ids that no two guest mounts
  * share.
  */
-#include "fs/core/core.h"
+#include "fs/data/data.h"
 #include "fs/guest/impl.h"
 
 #define SHM_BYTE    128 /* of SQLite, see fs/lock/lock.c */
@@ -15,6 +15,7 @@ struct held {
     fs_ino ino;
     uint64_t session; /* the node's, when the first was granted */
     GArray *ranges;   /* struct range; never empty */
+    uint64_t aborts;  /* guest.aborts then, or when an unlock last waited for those */
 };
 
 static void held_destroy(gpointer p)
@@ -62,7 +63,8 @@ static void record_lock(struct guest *g, fs_ino ino, const struct volume_lock *l
     struct held *h = g_hash_table_lookup(g->held, &ino);
     if (!h) {
         h = g_new(struct held, 1);
-        *h = (struct held){ino, session, g_array_new(FALSE, FALSE, sizeof(struct range))};
+        *h =
+            (struct held){ino, session, g_array_new(FALSE, FALSE, sizeof(struct range)), g->aborts};
         g_hash_table_insert(g->held, &h->ino, h);
     }
     ranges_set(h->ranges, &range, lock->type == F_UNLCK);
@@ -71,11 +73,32 @@ static void record_lock(struct guest *g, fs_ino ino, const struct volume_lock *l
     pthread_mutex_unlock(&g->all->lock);
 }
 
+/* The transaction of an aborted change is still being sent, and must not land under the lock's next holder. */
+static int await_aborted(struct guest *g, fs_ino ino, const struct volume_lock *lock)
+{
+    const struct range owner = {.owner = lock->owner, .flock = lock->flock};
+    const uint64_t aborts = g->aborts;
+
+    pthread_mutex_lock(&g->all->lock);
+    struct held *h = g_hash_table_lookup(g->held, &ino);
+    const bool waits = h && h->aborts < aborts && ranges_have_owner(h->ranges, &owner);
+    pthread_mutex_unlock(&g->all->lock);
+    if (!waits)
+        return 0;
+    const int rc = volume_await_abandoned(g->all->volume);
+    pthread_mutex_lock(&g->all->lock);
+    if (rc == 0 && (h = g_hash_table_lookup(g->held, &ino)))
+        h->aborts = MAX(h->aborts, aborts);
+    pthread_mutex_unlock(&g->all->lock);
+    return rc;
+}
+
 /* lock_owners_setlk, and the mount's own record of it. */
 static int change_lock(struct op *r, fs_ino ino, const struct volume_lock *lock, bool wait)
 {
     const uint64_t session = lock->type == F_UNLCK ? 0 : volume_live_session(r->volume);
-    const int rc = lock_owners_setlk(r->guest->lockers, ino, lock, wait);
+    const int rc =
+        await_aborted(r->guest, ino, lock) ?: lock_owners_setlk(r->guest->lockers, ino, lock, wait);
 
     if (rc == 0)
         record_lock(r->guest, ino, lock, session);
@@ -104,7 +127,8 @@ int locks_closed(struct op *r, uint64_t owner)
 static int release(void *op, fs_ino ino, const struct volume_lock *unlock)
 {
     struct guest *g = ((struct op *)op)->guest;
-    const int rc = lock_owners_setlk(g->lockers, ino, unlock, false);
+    const int rc =
+        await_aborted(g, ino, unlock) ?: lock_owners_setlk(g->lockers, ino, unlock, false);
 
     record_lock(g, ino, unlock, 0); /* even after a failure, no program relies on the lock */
     return rc;
@@ -115,9 +139,19 @@ void locks_released(struct op *r, const struct handle *h)
     lock_owners_release(r->guest->lockers, h->number, release, r);
 }
 
+bool locks_release_all(struct op *r)
+{
+    struct guest *g = r->guest;
+
+    if (locks_held(g, 0) && (data_settle(r->volume, g->binding.ticket, true) < 0 ||
+                             (g->aborts && volume_is_in_doubt(r->volume))))
+        return false;
+    lock_owners_release(g->lockers, 0, release, r);
+    return true;
+}
+
 void lockers_free(struct op *r)
 {
-    lock_owners_release(r->guest->lockers, 0, release, r);
     lock_owners_destroy(r->guest->lockers);
     g_hash_table_unref(r->guest->held);
 }

@@ -526,7 +526,9 @@ static int flush_for_unlock(struct vnode *vn)
     int rc = vnode_flush(vn, FLUSH_BARRIER);
     if (rc)
         return rc;
+    progress_counter *outer = progress_count_in(&vn->progress); /* an exit may be waiting */
     rc = volume_sync(vn->v);
+    (void)progress_count_in(outer);
     pthread_mutex_lock(&vn->lock);
     bool written = vn->written_ns != 0;
     pthread_mutex_unlock(&vn->lock);

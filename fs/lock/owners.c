@@ -163,6 +163,17 @@ bool lock_owners_has(struct lock_owners *o, fs_ino ino, uint64_t owner)
     return w != NULL;
 }
 
+bool lock_owners_has_handle(struct lock_owners *o, uint64_t handle)
+{
+    const struct owner *w;
+
+    pthread_mutex_lock(&o->lock);
+    for (guint i = 0; (w = owner_at(o, i)) && w->handle != handle; i++)
+        ;
+    pthread_mutex_unlock(&o->lock);
+    return w != NULL;
+}
+
 void lock_owners_flushed(struct lock_owners *o, uint64_t handle)
 {
     struct owner *w;

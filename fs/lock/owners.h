@@ -21,6 +21,7 @@ void lock_owners_destroy(struct lock_owners *o); /* releases no lock; NULL is fi
 bool lock_owners_set(struct lock_owners *o, fs_ino ino, const struct volume_lock *lock,
                      uint64_t handle);
 bool lock_owners_has(struct lock_owners *o, fs_ino ino, uint64_t owner);
+bool lock_owners_has_handle(struct lock_owners *o, uint64_t handle);
 /* FLUSH is about to be answered: close(2) returns, and RELEASE comes soon or never. */
 void lock_owners_flushed(struct lock_owners *o, uint64_t handle);
 /* RELEASE: calls `unlock` for each owner of the handle, or with handle 0 for all. If that fails,

@@ -22,6 +22,7 @@ enum { STAT_STATE = 3, STAT_FLAGS = 9, STAT_EXIT_CODE = 52 };
 #define LOOK_NS     50000
 
 #define STATUS_LINE_MAX 256
+#define GROUPS_CACHED   1024 /* slots by thread ID; the latest thread wins */
 
 /* A file of /proc/PID. NULL: the thread is gone, or hidden from us: it has a PID namespace that
  * ours does not see (then pid is 0), or hidepid= keeps us out. */
@@ -117,6 +118,26 @@ enum caller_state caller_state(pid_t pid)
     if (own & fatal_signals(status))
         return CALLER_KILLED;
     return (own | shared) & SIGNAL_BIT(SIGINT) ? CALLER_HAS_SIGINT : CALLER_LIVES;
+}
+
+/* Signal 0 is not sent. */
+static bool is_in_group(pid_t thread, pid_t group)
+{
+    return tgkill(group, thread, 0) == 0 || errno == EPERM;
+}
+
+pid_t caller_thread_group(pid_t pid)
+{
+    static _Atomic pid_t groups[GROUPS_CACHED];
+    _Atomic pid_t *cached = &groups[(unsigned)pid % GROUPS_CACHED];
+    const pid_t guess = *cached;
+    char line[STATUS_LINE_MAX];
+
+    if (guess && is_in_group(pid, guess))
+        return guess;
+    if (is_in_group(pid, pid) || !status_line(pid, "Tgid:", line))
+        return *cached = pid;
+    return *cached = (pid_t)strtol(line + strlen("Tgid:"), NULL, 10);
 }
 
 bool caller_acts_as(pid_t pid, uid_t uid)

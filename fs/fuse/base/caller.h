@@ -20,6 +20,8 @@ enum caller_state {
     CALLER_HIDDEN,
 };
 enum caller_state caller_state(pid_t pid);
+/* The ID of its process; its own if /proc hides that. Usually one system call. */
+pid_t caller_thread_group(pid_t pid);
 /* Does /proc show it, and with this user for files? Not so while the kernel acts for another one in its thread. */
 bool caller_acts_as(pid_t pid, uid_t uid);
 /* Is it running, or waiting for a processor? Not if nobody can tell. */

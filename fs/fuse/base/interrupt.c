@@ -5,6 +5,7 @@
 #include <glib.h>
 #include <inttypes.h>
 #include <pthread.h>
+#include "cluster/base/clock.h"
 #include "cluster/base/log.h"
 #include "fs/fuse/base/caller.h"
 
@@ -116,6 +117,20 @@ bool interrupt_sweep(void)
     return some;
 }
 
+static _Atomic uint64_t hidden_abort_ns;
+
+static enum verdict abort_hidden(const struct caller_wait *w)
+{
+    if (w->kind != REQUEST_READS)
+        hidden_abort_ns = clock_mono_ns();
+    return VERDICT_ABORT;
+}
+
+uint64_t interrupt_hidden_abort_ns(void)
+{
+    return hidden_abort_ns;
+}
+
 void interrupt_log_file(pid_t pid, uint64_t ino)
 {
     log_event(LOG_WARN,
@@ -134,7 +149,7 @@ static enum verdict judge_by_state(const struct caller_wait *w)
     case CALLER_GONE:
         return VERDICT_ABORT;
     case CALLER_HIDDEN: /* its signal may be a timer's, or SIGKILL */
-        return w->interrupted && w->ns > HIDDEN_NS ? VERDICT_ABORT : VERDICT_WAIT;
+        return w->interrupted && w->ns > HIDDEN_NS ? abort_hidden(w) : VERDICT_WAIT;
     case CALLER_KILLED:
         return let_go(w->pid, state);
     case CALLER_EXITS:

@@ -50,5 +50,7 @@ enum verdict interrupt_judge(const struct caller_wait *w);
 bool interrupt_is_leaving(pid_t pid);
 /* Forgets such threads once they are gone; call it every second. True: some remain, so judge every LEAVING_MS. */
 bool interrupt_sweep(void);
+/* When a hidden caller's change or flush was last aborted, by clock_mono_ns; 0: never. */
+uint64_t interrupt_hidden_abort_ns(void);
 /* Logs a file whose flush the thread does not wait for. */
 void interrupt_log_file(pid_t pid, uint64_t ino);

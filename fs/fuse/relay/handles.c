@@ -50,6 +50,7 @@ void relay_handles_init(struct relay_unsynced *u)
     g_autoptr(GPtrArray) records = saved_inherit(u->saved, SAVED_GUEST_WRITER);
 
     u->handles = g_hash_table_new_full(g_int64_hash, g_int64_equal, saved_remove, NULL);
+    u->abandoned = g_hash_table_new(NULL, NULL);
     u->files = g_hash_table_new_full(g_int64_hash, g_int64_equal, file_destroy, NULL);
     for (guint i = 0; i < records->len; i++) {
         struct saved_guest_handle *h = convert(u->saved, records->pdata[i]);
@@ -62,6 +63,7 @@ void relay_handles_init(struct relay_unsynced *u)
 
 void relay_handles_finish(struct relay_unsynced *u)
 {
+    g_hash_table_unref(u->abandoned);
     g_hash_table_unref(u->files);
     g_hash_table_unref(u->handles);
 }
@@ -99,12 +101,18 @@ void relay_handle_remove(struct relay_unsynced *u, uint64_t number)
         marks_truncation_is_final(u->marks, file->ino);
     u->lost_locks -= h->lock_lost;
     file->handles = g_list_remove(file->handles, h);
+    g_hash_table_remove(u->abandoned, h);
     g_hash_table_remove(u->handles, &number);
     if (file->handles)
         return;
     if (file->unlinked)
         marks_remove(u->marks, file->ino);
     g_hash_table_remove(u->files, file);
+}
+
+bool relay_handle_may_buffer(const struct relay_unsynced *u, const struct saved_guest_handle *h)
+{
+    return h->writer.written || g_hash_table_contains(u->abandoned, h);
 }
 
 void relay_handle_close_on_node(const struct relay_call *c)

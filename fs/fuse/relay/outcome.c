@@ -332,7 +332,8 @@ static int probe_all(const struct relay_call *c, uint64_t ino, bool locks, bool 
 
     for (const GList *l = relay_handles_of(c->u, ino); l; l = l->next) {
         const struct saved_guest_handle *h = l->data;
-        if (is_comparable(c, h) || !(h->writer.written || (locks && h->locked)))
+        const bool writes = waits ? relay_handle_may_buffer(c->u, h) : h->writer.written;
+        if (is_comparable(c, h) || !(writes || (locks && h->locked)))
             continue;
         if (!due)
             due = g_array_new(FALSE, FALSE, sizeof(uint64_t));
@@ -410,7 +411,7 @@ void outcome_release(const struct relay_call *c)
 {
     struct saved_guest_handle *h = relay_handle_find(c->u, c->handle);
 
-    if (h && h->writer.written) {
+    if (h && relay_handle_may_buffer(c->u, h)) {
         const uint64_t ino = h->writer.ino;
         /* No program waits for a RELEASE, and after it the node could not tell the outcome. But a
          * flush that waits would end the rewrite of another handle. */

@@ -134,7 +134,7 @@ static void take_request(struct worker *w)
     w->flush = (struct relay_flush){.nodeid = w->h->nodeid, .advanced_ns = w->began_ns};
     if (w->kind == REQUEST_FLUSHES)
         w->flush.handle = ((const struct fuse_flush_in *)(const void *)(w->h + 1))->fh;
-    w->interrupted = false;
+    w->interrupted = w->answered = false;
     w->busy = !kernel_wants_no_answer(w->h->opcode);
     if (r->readers == 0)
         replace_reader(r);
@@ -207,6 +207,7 @@ int relay_create(struct client *client, struct saved *saved, bool debug, struct 
     r->saved = saved;
     r->nodes = relay_nodes_create(client, saved);
     r->unsynced = relay_unsynced_create(r->nodes, saved);
+    r->barrier = relay_barrier_create(r->unsynced);
     r->debug = debug;
     r->forgets = g_array_new(FALSE, FALSE, sizeof(struct fuse_forget_one));
     g_queue_init(&r->threads);
@@ -345,6 +346,7 @@ void relay_destroy(struct relay *r)
     if (r->over >= 0)
         (void)close(r->over);
     client_cancel_finish(&r->poll_cancel);
+    barrier_destroy(r->barrier);
     relay_unsynced_destroy(r->unsynced);
     relay_nodes_destroy(r->nodes);
     g_array_free(r->forgets, TRUE);

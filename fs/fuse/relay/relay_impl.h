@@ -9,6 +9,7 @@
 #include "cluster/client/withdrawal.h"
 #include "fs/fuse/base/heap_trim.h"
 #include "fs/fuse/base/slots.h"
+#include "fs/fuse/base/unlock_barrier.h"
 #include "fs/fuse/relay/failover.h"
 #include "fs/fuse/relay/names.h"
 #include "fs/fuse/relay/open_files.h"
@@ -19,6 +20,7 @@ struct relay {
     struct client *client;
     struct relay_nodes *nodes;
     struct relay_unsynced *unsynced;
+    struct unlock_barrier *barrier;
     struct relay_files *files; /* while it runs, both */
     struct relay_names *names;
     struct periodic poller; /* a thread of its own, because a flush may take long */
@@ -58,6 +60,7 @@ struct worker {
     struct enc caller;        /* for relay_ask.caller */
     /* The relay's lock: */
     bool busy, interrupted;
+    bool answered; /* early, so only an unmount ends it */
     enum request_kind kind;
     struct withdrawal withdrawal;
     struct relay_flush flush;
@@ -73,3 +76,8 @@ void *relay_watch_main(void *relay);
 void relay_serve(struct worker *w);
 /* Sends the queued FORGETs to the node. The caller holds the lock, which is released meanwhile. */
 void relay_send_forgets(struct relay *r);
+
+/* With the locks and writes that `u` has inherited. */
+struct unlock_barrier *relay_barrier_create(struct relay_unsynced *u);
+/* relay_unsynced_ask for the request w->h, once it has passed the barrier. The caller does not hold the lock. */
+NODISCARD int relay_barrier_ask(struct worker *w, struct buf **ret, struct bytes *ret_answer);

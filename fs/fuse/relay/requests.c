@@ -97,7 +97,7 @@ static void pass_on(struct worker *w)
     relay_files_io_begin(r->files, &io, w->h);
     kernel_encode(w->h);
     w->ask.attempt = slot_rename_attempt();
-    int err = relay_unsynced_ask(r->unsynced, &w->ask, &reply, &answer);
+    int err = relay_barrier_ask(w, &reply, &answer);
     relay_files_io_end(r->files, &io, w->h, err < 0 ? BYTES_NONE : answer);
 
     if (r->debug)

@@ -303,6 +303,8 @@ static int send_write(struct relay_call *c)
         outcome_wrote(c);
     else if (r < 0 || (!c->has_state && (c->error == ENOSPC || c->error == EDQUOT)))
         outcome_doubt_rewrite(c);
+    if (r < 0 || c->error == EINTR)
+        g_hash_table_add(c->u->abandoned, relay_handle_get(c));
     return r;
 }
 

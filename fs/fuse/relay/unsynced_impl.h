@@ -40,6 +40,8 @@ struct relay_unsynced {
     pthread_mutex_t lock; /* guards what follows; after relay_nodes.lock */
     GHashTable *handles;  /* a set of struct saved_guest_handle, by number */
     GHashTable *files;    /* a set of struct file_handles, by inode */
+    GHashTable
+        *abandoned; /* those of `handles` with a WRITE that may have taken effect without a reply */
     struct losses losses; /* whose next fsync fails, even if a write has reported the loss */
     uint64_t clock;  /* counts writes, rewrites, locks, and abandoned requests for their outcome */
     uint64_t polled; /* the clock at the last relay_unsynced_poll */
@@ -98,6 +100,8 @@ struct saved_guest_handle *relay_handle_find(const struct relay_unsynced *u, uin
 /* The handle of the call. It adds one that is new, or that version 0.4.0 has opened. */
 struct saved_guest_handle *relay_handle_get(const struct relay_call *c);
 void relay_handle_remove(struct relay_unsynced *u, uint64_t number);
+/* Whether the node may have buffered data of it, even if no program was told so. */
+bool relay_handle_may_buffer(const struct relay_unsynced *u, const struct saved_guest_handle *h);
 /* For the call's handle, if no RELEASE of the kernel will follow. It releases the lock meanwhile. */
 void relay_handle_close_on_node(const struct relay_call *c);
 struct file_handles *relay_file_find(const struct relay_unsynced *u, uint64_t ino); /* or NULL */

@@ -72,7 +72,7 @@ static unsigned look_at_all(struct relay *r, GArray *due)
 
     for (GList *l = r->threads.head; l; l = l->next) {
         struct worker *w = l->data;
-        if (!w->busy)
+        if (!w->busy || (w->answered && !r->ending))
             continue;
         soon |= w->interrupted;
         look_at(w, due);

@@ -21,6 +21,8 @@ foreach path, t : {
   'snapdir/snapdir_nodes': {'sources': ['fuse/snapdir/snapdir_nodes.c']},
   'slots': {'sources': ['fuse/base/slots.c', 'fuse/base/caller.c', 'fuse/base/interrupt.c']},
   'specs': {'sources': ['fuse/specs.c', 'fuse/synthetic.c'], 'needs': [fake_cluster_dep, fuse]},
+  'unlock_barrier': {'sources': ['fuse/base/unlock_barrier.c'],
+    'needs': [declare_dependency(link_args: '-Wl,--wrap=clock_mono_ns')]},
   'relay/relay': {'threads': true, 'sources': [
     'fuse/relay/failover.c', 'fuse/relay/handover.c', 'fuse/relay/kernel.c', 'fuse/relay/names.c', 'fuse/relay/unsynced.c',
     'fuse/relay/handles.c', 'fuse/relay/outcome.c', 'fuse/relay/renames.c', 'fuse/relay/reopen.c', 'schema/siphash.c',
@@ -28,6 +30,7 @@ foreach path, t : {
     'fuse/relay/open_files.c', 'fuse/relay/relay.c', 'fuse/relay/requests.c', 'fuse/kcache/node_ids.c', 'fuse/kcache/node_names.c',
     'fuse/kcache/eof_page.c', 'fuse/kcache/read_order.c', 'fuse/base/caller.c', 'fuse/base/heap_trim.c', 'fuse/base/threads.c',
     'fuse/base/caller_process.c', 'fuse/base/slots.c', 'fuse/base/interrupt.c', 'fuse/relay/watch.c',
+    'fuse/base/unlock_barrier.c', 'fuse/relay/unlocks.c',
     '../cluster/client/cancel.c', '../cluster/client/withdrawal.c']},
   'kcache/attr_cache': on_fake_volume,
   'kcache/dentry_cache': on_fake_volume,

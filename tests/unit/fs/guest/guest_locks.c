@@ -261,10 +261,54 @@ TEST(nobody_waits_whom_no_interrupt_would_reach)
     end(&w);
 }
 
+static void abort_change_under_lock(struct two *w)
+{
+    T_OK(k_lock(&w->a, FUSE_SETLK, w->f, w->fa, 1, F_WRLCK));
+    fake_fail_write(w->n.m.client, 1, -ERR_CANCELED);
+    T_ERRNO(EINTR, k_chmod(&w->a, w->f, 0600));
+}
+
+static void *unlock_file(void *arg)
+{
+    struct waiter *t = arg;
+    t->rc = k_lock(t->k, FUSE_SETLK, t->f, t->fh, 1, F_UNLCK);
+    return NULL;
+}
+
+TEST(an_unlock_waits_for_the_transaction_of_an_aborted_change)
+{
+    struct two w = begin();
+    struct waiter t = {&w.a, w.f, w.fa};
+    struct kernel signals = w.a;
+    pthread_t thread;
+    abort_change_under_lock(&w);
+    const uint64_t unique = w.a.unique + 1;
+    T_OK(pthread_create(&thread, NULL, unlock_file, &t));
+    T_EVENTUALLY((interrupt(&signals, unique), has_ended(thread)));
+    T_ERRNO(EAGAIN, k_lock(&w.b, FUSE_SETLK, w.f, w.fb, 1, F_WRLCK));
+    fake_finish_write(w.n.m.client);
+    T_OK(k_lock(&w.a, FUSE_SETLK, w.f, w.fa, 1, F_UNLCK));
+    end(&w);
+}
+
+TEST(a_mount_that_ends_keeps_its_locks_until_its_changes_are_stored)
+{
+    struct two w = begin();
+    abort_change_under_lock(&w);
+    T_OK(ASK_OF(&w.a, FUSE_DESTROY, 0, NULL));
+    T_ERRNO(EAGAIN, k_lock(&w.b, FUSE_SETLK, w.f, w.fb, 1, F_WRLCK));
+    fake_finish_write(w.n.m.client);
+    guests_tick(w.n.guests, 0);
+    T_OK(k_lock(&w.b, FUSE_SETLK, w.f, w.fb, 1, F_WRLCK));
+    end(&w);
+}
+
 T_MAIN(T(a_lock_excludes_the_other_guest), T(closing_frees_the_locks_of_its_process),
        T(a_lock_of_the_open_file_goes_with_it), T(flock_belongs_to_the_open_file),
        T(a_lock_of_a_file_that_is_being_closed_is_waited_for), T(one_mount_has_so_many_who_lock),
        T(a_process_is_named_at_its_own_machine_only), T(sqlite_shares_no_memory_with_another_guest),
        T(who_waits_for_a_lock_can_be_interrupted), T(it_has_the_lock_when_the_other_mount_is_gone),
        T(all_waits_end_before_the_node_does), T(who_waits_ends_with_the_mount_whenever_that_ends),
-       T(nobody_waits_whom_no_interrupt_would_reach))
+       T(nobody_waits_whom_no_interrupt_would_reach),
+       T(an_unlock_waits_for_the_transaction_of_an_aborted_change),
+       T(a_mount_that_ends_keeps_its_locks_until_its_changes_are_stored))

@@ -1,0 +1,254 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Which unlock waits for which writes. The test stands in for /proc, the clock and the volume; sh/266 has real ones. */
+#include "fs/fuse/base/unlock_barrier.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include "cluster/base/clock.h"
+#include "fs/fuse/base/caller.h"
+#include "tests/lib/t.h"
+
+enum { HOLDER = 1, WRITER, PROCESSES }; /* each is its own lock owner */
+enum { LOCK_FILE = 2, OUTPUT };         /* each is its own handle */
+
+#define LONG_NS UINT64_C(1000000000)
+
+static struct world {
+    struct unlock_barrier *barrier;
+    enum caller_state states[PROCESSES];
+    bool is_leaving;
+    uint64_t hidden_abort_ns;
+    unsigned proc_reads;
+    unsigned stored; /* a bit for each inode */
+} w;
+static uint64_t now_ns = LONG_NS;
+
+uint64_t __wrap_clock_mono_ns(void); /* NOLINT: the linker's name */
+uint64_t __wrap_clock_mono_ns(void)  /* NOLINT */
+{
+    return ++now_ns;
+}
+
+enum caller_state caller_state(pid_t pid)
+{
+    w.proc_reads++;
+    return w.states[pid];
+}
+
+pid_t caller_thread_group(pid_t pid)
+{
+    return pid;
+}
+
+bool interrupt_is_leaving(pid_t pid UNUSED)
+{
+    return w.is_leaving;
+}
+
+uint64_t interrupt_hidden_abort_ns(void)
+{
+    return w.hidden_abort_ns;
+}
+
+static bool is_stored(void *mount UNUSED, uint64_t ino UNUSED)
+{
+    return false;
+}
+
+static int store(void *caller UNUSED, uint64_t ino, uint64_t handle UNUSED)
+{
+    w.stored |= 1U << ino;
+    return 0;
+}
+
+/* So a request that would wait for another one returns -EINTR. */
+static bool is_cancelled(void *caller UNUSED)
+{
+    return true;
+}
+
+struct call {
+    struct fuse_in_header h;
+    union {
+        struct fuse_lk_in lock;
+        struct fuse_flush_in flush;
+        struct fuse_write_in write;
+    };
+    struct barrier_request request;
+};
+
+static struct call call_of(uint32_t opcode, uint32_t pid, uint64_t file)
+{
+    struct call c = {.h = {.opcode = opcode, .pid = pid, .nodeid = file}, .lock.fh = file};
+
+    if (opcode == FUSE_FLUSH)
+        c.flush.lock_owner = pid;
+    return c;
+}
+
+static int start(struct call *c)
+{
+    const bool closes = c->h.opcode == FUSE_FLUSH || c->h.opcode == FUSE_RELEASE;
+
+    barrier_begin(w.barrier, &c->request, &c->h, closes ? REQUEST_FLUSHES : REQUEST_CHANGES);
+    return barrier_wait(&c->request, NULL);
+}
+
+static int run(struct call c)
+{
+    const int r = start(&c);
+
+    if (r == 0)
+        barrier_note_grant(&c.request);
+    barrier_end(&c.request, r < 0);
+    return r;
+}
+
+static int lock_until(uint32_t type, uint64_t end)
+{
+    struct call c = call_of(FUSE_SETLK, HOLDER, LOCK_FILE);
+
+    c.lock.owner = HOLDER;
+    c.lock.lk = (struct fuse_file_lock){.type = type, .end = end};
+    return run(c);
+}
+
+static int lock(uint32_t type)
+{
+    return lock_until(type, INT64_MAX);
+}
+
+static void begin(void)
+{
+    static const struct barrier_ops ops = {is_stored, store, is_cancelled};
+
+    barrier_destroy(w.barrier);
+    w = (struct world){.barrier = barrier_create(&ops, NULL)};
+}
+
+static void write_under_lock(uint32_t pid, enum caller_state becomes, uint64_t after_ns)
+{
+    begin();
+    T_OK(lock(F_WRLCK));
+    T_OK(run(call_of(FUSE_WRITE, pid, OUTPUT)));
+    w.states[pid] = becomes;
+    now_ns += after_ns;
+}
+
+/* r: the result of a request. */
+static bool stores_output(int r)
+{
+    T_OK(r);
+    return w.stored & 1U << OUTPUT;
+}
+
+TEST(an_unlock_waits_only_for_writers_that_are_killed_or_gone)
+{
+    for (enum caller_state is = CALLER_LIVES; is <= CALLER_HIDDEN; is++) {
+        write_under_lock(WRITER, is, LONG_NS / 50);
+        assert_int_equal(stores_output(lock(F_UNLCK)), is == CALLER_KILLED || is == CALLER_GONE);
+    }
+}
+
+TEST(so_do_a_downgrade_and_the_unlock_of_a_part)
+{
+    write_under_lock(WRITER, CALLER_GONE, LONG_NS);
+    assert_true(stores_output(lock(F_RDLCK)));
+    write_under_lock(WRITER, CALLER_GONE, LONG_NS);
+    assert_true(stores_output(lock_until(F_UNLCK, 9)));
+}
+
+TEST(an_exit_that_was_let_go_counts_as_ended)
+{
+    write_under_lock(HOLDER, CALLER_EXITS, LONG_NS);
+    w.is_leaving = true;
+    assert_true(stores_output(run(call_of(FUSE_RELEASE, 0, LOCK_FILE))));
+}
+
+TEST(a_close_waits_for_its_own_process_unless_that_is_seen_to_live)
+{
+    for (enum caller_state is = CALLER_LIVES; is <= CALLER_HIDDEN; is++) {
+        write_under_lock(HOLDER, is, 0);
+        assert_int_equal(stores_output(run(call_of(FUSE_FLUSH, HOLDER, LOCK_FILE))), is != CALLER_LIVES && is != CALLER_HAS_SIGINT);
+    }
+}
+
+TEST(a_hidden_writer_counts_as_ended_after_an_abort)
+{
+    write_under_lock(WRITER, CALLER_HIDDEN, LONG_NS);
+    w.hidden_abort_ns = now_ns;
+    assert_true(stores_output(lock(F_UNLCK)));
+}
+
+TEST(a_close_by_a_process_without_the_lock_waits_for_nothing)
+{
+    write_under_lock(WRITER, CALLER_KILLED, LONG_NS);
+    assert_false(stores_output(run(call_of(FUSE_FLUSH, WRITER, LOCK_FILE))));
+}
+
+TEST(a_writer_that_has_closed_its_file_is_forgotten)
+{
+    write_under_lock(WRITER, CALLER_GONE, LONG_NS);
+    T_OK(run(call_of(FUSE_FLUSH, WRITER, OUTPUT)));
+    assert_false(stores_output(lock(F_UNLCK)));
+}
+
+TEST(a_brief_lock_reads_nothing_from_proc)
+{
+    write_under_lock(WRITER, CALLER_LIVES, 0);
+    T_OK(lock(F_UNLCK));
+    assert_int_equal(w.proc_reads, 0);
+}
+
+TEST(unlocks_of_parts_in_quick_succession_read_it_once)
+{
+    write_under_lock(WRITER, CALLER_LIVES, LONG_NS);
+    for (unsigned i = 0; i < 10; i++)
+        T_OK(lock_until(F_UNLCK, i));
+    assert_int_equal(w.proc_reads, 1);
+}
+
+TEST(an_unlock_waits_for_a_change_that_has_outlived_its_process_and_for_its_transaction)
+{
+    struct call rename = call_of(FUSE_RENAME, WRITER, FUSE_ROOT_ID);
+
+    write_under_lock(WRITER, CALLER_GONE, 0);
+    T_OK(start(&rename));
+    now_ns += LONG_NS;
+    assert_int_equal(lock(F_UNLCK), -EINTR);
+    barrier_end(&rename.request, true);
+    T_OK(lock(F_UNLCK));
+    assert_true(w.stored & 1U << BARRIER_TRANSACTIONS);
+}
+
+TEST(a_lock_waits_for_the_close_of_an_owner_with_the_same_id)
+{
+    struct call close = call_of(FUSE_FLUSH, HOLDER, LOCK_FILE);
+
+    write_under_lock(HOLDER, CALLER_KILLED, 0);
+    T_OK(start(&close));
+    assert_int_equal(lock(F_WRLCK), -EINTR);
+    barrier_end(&close.request, true);
+    T_OK(lock(F_WRLCK));
+}
+
+TEST(after_a_restart_inherited_locks_wait_for_inherited_writes)
+{
+    begin();
+    barrier_inherit_locks(w.barrier, LOCK_FILE, LOCK_FILE);
+    barrier_inherit_writes(w.barrier, OUTPUT, OUTPUT);
+    assert_true(stores_output(lock(F_UNLCK)));
+}
+
+T_MAIN(T(an_unlock_waits_only_for_writers_that_are_killed_or_gone),
+T(so_do_a_downgrade_and_the_unlock_of_a_part),
+T(an_exit_that_was_let_go_counts_as_ended),
+T(a_close_waits_for_its_own_process_unless_that_is_seen_to_live),
+T(a_hidden_writer_counts_as_ended_after_an_abort),
+T(a_close_by_a_process_without_the_lock_waits_for_nothing),
+T(a_writer_that_has_closed_its_file_is_forgotten),
+T(a_brief_lock_reads_nothing_from_proc),
+T(unlocks_of_parts_in_quick_succession_read_it_once),
+T(an_unlock_waits_for_a_change_that_has_outlived_its_process_and_for_its_transaction),
+T(a_lock_waits_for_the_close_of_an_owner_with_the_same_id),
+T(after_a_restart_inherited_locks_wait_for_inherited_writes))
