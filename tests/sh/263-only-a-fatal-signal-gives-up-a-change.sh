@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: fs/fuse
-# Signals reach programs whose calls wait for a node. One that the program survives fails no call, except that SIGINT
+# Signals reach programs whose calls wait for a node. One that the program survives fails no call, except that Ctrl-C
 # ends those without an effect. One that ends the program does so, also after a handled one. No signal ends a
 # close, so that of a reader must not wait, nor the exit of a writer that has synced.
 . "$(dirname "$0")/lib.sh"
@@ -11,7 +11,7 @@ cluster_start 1
 await_level cluster
 for kind in $kinds; do mount_kind "$kind"; done
 cat >signals.py <<'END'
-import ctypes, errno, fcntl, os, signal, sys
+import ctypes, errno, fcntl, os, signal, sys, termios
 from pathlib import Path
 from signal import SIGHUP, SIGINT, SIGKILL, SIGQUIT, SIGTERM, SIGUSR1, SIGWINCH
 from callers import Program, Witnesses, await_all, new_file, start_calls, stopped
@@ -79,9 +79,20 @@ def synced_writer():
     yield
 
 
-def add(group, name, signals, *how, effect=None, on=mounts):
+def at_terminal(steps):
+    os.setsid()
+    fcntl.ioctl(os.openpty()[1], termios.TIOCSCTTY, 0)
+    return (yield from steps)
+
+
+def as_daemon(steps):
+    os.setsid()
+    return (yield from steps)
+
+
+def add(group, name, signals, *how, effect=None, on=mounts, runs=at_terminal):
     for mount in on:
-        p = Program(mount, f"{name}-{signals[-1]:d}", service(*how))
+        p = Program(mount, f"{name}-{signals[-1]:d}", runs(service(*how)))
         p.signals, p.effect = signals, effect
         group.append(p)
 
@@ -92,6 +103,8 @@ for name, (flags, call, effect) in CHANGES.items():
     add(patient, name, SURVIVED, flags, call, effect=effect)
     add(either, name, [SIGINT], flags, call, effect=effect)
 add(patient, "read", SURVIVED, 0, read)
+add(patient, "daemon-read", [SIGINT], 0, read, False, "../read", runs=as_daemon)
+add(patient, "daemon-mkdir", [SIGINT], *CHANGES["mkdir"][:2], runs=as_daemon)
 add(interrupted, "read", [SIGINT], 0, read, False, "../read")
 add(interrupted, "lock", [SIGINT], 0, lock, on={"plain"} & set(mounts))
 for name, call in COMPLETIONS.items():

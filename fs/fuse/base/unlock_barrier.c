@@ -22,8 +22,8 @@ enum lock_kind { LOCK_FCNTL, LOCK_FLOCK, LOCK_INHERITED };
 struct holder {
     enum lock_kind kind;
     uint64_t owner;
-    uint64_t handle;     /* that it has used last, as in fs/lock/owners.h */
-    uint64_t start, end; /* around all of them */
+    uint64_t handle;               /* that it has used last, as in fs/lock/owners.h */
+    uint64_t start, end;           /* around all of them */
     uint64_t since_ns, granted_ns; /* the first and the last grant */
 };
 
@@ -304,7 +304,8 @@ static int await_changes(const struct unlock *u)
 
     for (const GList *l = u->b->running.head; l; l = l->next) {
         const struct barrier_request *other = l->data;
-        const struct writer w = {.process = other->process, .wrote_ns = other->began_ns, .alive_ns = other->began_ns};
+        const struct writer w = {
+            .process = other->process, .wrote_ns = other->began_ns, .alive_ns = other->began_ns};
         if (other->h->opcode != FUSE_FLUSH && needs_check(u, &w))
             g_array_append_val(due, w);
     }
@@ -320,7 +321,8 @@ static int is_other_close(const void *request, const void *setlk)
 {
     const struct fuse_in_header *h = ((const struct barrier_request *)request)->h, *lock = setlk;
 
-    return h->opcode != FUSE_FLUSH || h->nodeid != lock->nodeid || kind_of(lock) != LOCK_FCNTL || owner_of(h) != owner_of(lock);
+    return h->opcode != FUSE_FLUSH || h->nodeid != lock->nodeid || kind_of(lock) != LOCK_FCNTL ||
+           owner_of(h) != owner_of(lock);
 }
 
 static void list_as_running(struct barrier_request *r)
@@ -387,7 +389,12 @@ void barrier_note_grant(const struct barrier_request *r)
         l->end = MAX(l->end, in->lk.end);
         l->granted_ns = clock_mono_ns();
     } else {
-        add_holder(b, r->h->nodeid, (struct holder){.kind = kind_of(r->h), .owner = owner_of(r->h), .handle = in->fh, .start = in->lk.start, .end = in->lk.end});
+        add_holder(b, r->h->nodeid,
+                   (struct holder){.kind = kind_of(r->h),
+                                   .owner = owner_of(r->h),
+                                   .handle = in->fh,
+                                   .start = in->lk.start,
+                                   .end = in->lk.end});
     }
     pthread_mutex_unlock(&b->lock);
 }
@@ -396,11 +403,13 @@ void barrier_note_grant(const struct barrier_request *r)
 static bool is_change(const struct fuse_in_header *h, enum request_kind kind)
 {
     if (h->opcode == FUSE_WRITE)
-        return !(((const struct fuse_write_in *)(const void *)(h + 1))->write_flags & FUSE_WRITE_CACHE);
+        return !(((const struct fuse_write_in *)(const void *)(h + 1))->write_flags &
+                 FUSE_WRITE_CACHE);
     return kind == REQUEST_CHANGES && !is_setlk(h);
 }
 
-void barrier_begin(struct unlock_barrier *b, struct barrier_request *r, const struct fuse_in_header *h, enum request_kind kind)
+void barrier_begin(struct unlock_barrier *b, struct barrier_request *r,
+                   const struct fuse_in_header *h, enum request_kind kind)
 {
     *r = (struct barrier_request){.barrier = b, .h = h, .process = UNKNOWN_PROCESS};
     if (!b->is_active)
@@ -424,11 +433,17 @@ void barrier_end(struct barrier_request *r, bool aborted)
         return;
     pthread_mutex_lock(&b->lock);
     if (h->opcode == FUSE_WRITE)
-        add_writer(b, (struct writer){.ino = h->nodeid, .handle = handle_of(h), .process = r->process, .alive_ns = r->began_ns});
+        add_writer(b, (struct writer){.ino = h->nodeid,
+                                      .handle = handle_of(h),
+                                      .process = r->process,
+                                      .alive_ns = r->began_ns});
     if (h->opcode != FUSE_FLUSH && aborted)
         add_writer(b, (struct writer){.ino = BARRIER_TRANSACTIONS, .process = r->process});
     if (h->opcode == FUSE_FLUSH && !aborted)
-        remove_writer(b, (struct writer){.ino = h->nodeid, .handle = handle_of(h), .process = r->process, .wrote_ns = r->began_ns});
+        remove_writer(b, (struct writer){.ino = h->nodeid,
+                                         .handle = handle_of(h),
+                                         .process = r->process,
+                                         .wrote_ns = r->began_ns});
     if (r->link.data) {
         g_queue_unlink(&b->running, &r->link);
         pthread_cond_broadcast(&b->ended);
@@ -450,8 +465,13 @@ struct unlock_barrier *barrier_create(const struct barrier_ops *ops, void *mount
 {
     struct unlock_barrier *b = g_new(struct unlock_barrier, 1);
 
-    *b = (struct unlock_barrier){.ops = ops, .mount = mount, .lock = PTHREAD_MUTEX_INITIALIZER, .ended = PTHREAD_COND_INITIALIZER,
-        .holders = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, (GDestroyNotify)g_array_unref),
+    *b = (struct unlock_barrier){
+        .ops = ops,
+        .mount = mount,
+        .lock = PTHREAD_MUTEX_INITIALIZER,
+        .ended = PTHREAD_COND_INITIALIZER,
+        .holders = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free,
+                                         (GDestroyNotify)g_array_unref),
         .writers = g_hash_table_new_full(writer_hash, writer_equal, g_free, NULL)};
     return b;
 }

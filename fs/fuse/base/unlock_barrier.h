@@ -29,8 +29,9 @@ struct barrier_ops {
     bool (*is_cancelled)(void *caller);
 };
 
-struct unlock_barrier *barrier_create(const struct barrier_ops *ops, void *mount); /* both are borrowed */
-void barrier_destroy(struct unlock_barrier *b); /* accepts NULL */
+struct unlock_barrier *barrier_create(const struct barrier_ops *ops,
+                                      void *mount); /* both are borrowed */
+void barrier_destroy(struct unlock_barrier *b);     /* accepts NULL */
 
 /* Before the first request after a restart, for each handle that may have locks, and then for each that may have unstored writes. Their owners
  * and writers are unknown, so any unlock of the first kind of file waits for the second. */
@@ -41,13 +42,14 @@ void barrier_inherit_writes(struct unlock_barrier *b, uint64_t ino, uint64_t han
 struct barrier_request {
     struct unlock_barrier *barrier;
     const struct fuse_in_header *h;
-    GList link;       /* data is NULL unless it is listed as running */
-    uint32_t process; /* of a change or FLUSH */
+    GList link;        /* data is NULL unless it is listed as running */
+    uint32_t process;  /* of a change or FLUSH */
     uint64_t began_ns; /* 0: the mount had no lock */
 };
 
 /* Around each request, before its reply. h is borrowed meanwhile, and names an inode, not a node ID. */
-void barrier_begin(struct unlock_barrier *b, struct barrier_request *r, const struct fuse_in_header *h, enum request_kind kind);
+void barrier_begin(struct unlock_barrier *b, struct barrier_request *r,
+                   const struct fuse_in_header *h, enum request_kind kind);
 void barrier_end(struct barrier_request *r, bool aborted);
 
 /* Before a SETLK, SETLKW, FLUSH or RELEASE takes effect; others pass at once. 0, or -EINTR: it must release no lock.

@@ -24,7 +24,8 @@ static bool is_stored(void *unsynced, uint64_t ino)
 static void watch_file(struct worker *w, uint64_t nodeid, uint64_t handle)
 {
     pthread_mutex_lock(&w->relay->lock);
-    w->flush = (struct relay_flush){.nodeid = nodeid, .handle = handle, .advanced_ns = clock_mono_ns()};
+    w->flush =
+        (struct relay_flush){.nodeid = nodeid, .handle = handle, .advanced_ns = clock_mono_ns()};
     pthread_mutex_unlock(&w->relay->lock);
 }
 

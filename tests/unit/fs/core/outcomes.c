@@ -505,6 +505,52 @@ TEST(a_late_success_leaves_nothing_stale_in_the_cache)
     end();
 }
 
+static const char *rival_name;
+
+static void rival_saves_in_place(void *arg UNUSED)
+{
+    struct volume_file *f = open_file(w.b.v, find(w.b.v, dir, rival_name), O_WRONLY | O_TRUNC);
+
+    put(f, "rival", 0);
+    volume_file_close(f);
+}
+
+TEST(a_late_success_does_not_pass_off_a_rivals_text_as_an_empty_file)
+{
+    for (unsigned i = 0; i < 4; i++) {
+        struct volume_file *f;
+        struct volume_attr a = {0};
+        begin();
+        rival_name = i < 2 ? "f" : "new";
+        lose_answer(rival_saves_in_place);
+        if (i == 0)
+            T_ERRNO(EIO, volume_file_open(w.a.v, w.ino, O_WRONLY | O_TRUNC, &root, &f));
+        else if (i == 1)
+            T_ERRNO(EIO, volume_file_setattr(w.f, &root, VOLUME_SIZE, &a, &a));
+        else
+            T_ERRNO(EIO, volume_create(w.a.v, dir, "new", &root, 0644,
+                                       O_WRONLY | (i == 2 ? O_TRUNC : O_EXCL), &f, &a));
+        assert_string_equal(text_of(w.b.v, find(w.b.v, dir, rival_name)), "rival");
+        assert_bystander_is_unharmed();
+        end();
+    }
+}
+
+TEST(a_plain_create_or_one_for_appending_needs_no_empty_file)
+{
+    for (unsigned i = 0; i < 2; i++) {
+        struct volume_file *f;
+        struct volume_attr a;
+        begin();
+        rival_name = "new";
+        lose_answer(rival_saves_in_place);
+        T_OK(volume_create(w.a.v, dir, "new", &root, 0644, O_WRONLY | (i ? O_TRUNC | O_APPEND : 0),
+                           &f, &a));
+        volume_file_close(f);
+        end();
+    }
+}
+
 T_MAIN(T(an_append_happens_once), T(a_large_flush_is_completed),
        T(a_truncation_is_completed_and_frees_its_blocks), T(so_is_that_of_a_file_that_is_not_open),
        T(a_hole_is_punched), T(a_file_is_saved_in_place),
@@ -524,4 +570,6 @@ T_MAIN(T(an_append_happens_once), T(a_large_flush_is_completed),
        T(a_write_back_mount_with_an_empty_log_learns_outcomes_too),
        T(a_pending_unlink_spares_a_file_that_has_replaced_its_own),
        T(of_two_equal_renames_only_one_succeeds), T(an_old_unlink_is_not_resent),
-       T(a_late_success_leaves_nothing_stale_in_the_cache))
+       T(a_late_success_leaves_nothing_stale_in_the_cache),
+       T(a_late_success_does_not_pass_off_a_rivals_text_as_an_empty_file),
+       T(a_plain_create_or_one_for_appending_needs_no_empty_file))

@@ -201,6 +201,21 @@ TEST(a_pause_waits_for_a_close_which_may_submit_a_job)
 }
 
 #define FIXED(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+TEST(an_unknown_request_gets_enosys_and_reaches_no_handler)
+{
+    const uint32_t copy_file_range_64 = 53;
+    struct fuse_out_header out;
+    struct slot *slot = NULL;
+    start();
+    request(copy_file_range_64, 100);
+    T_OK(slots_read(slots, &slot));
+    const bool is_served = slot_start(slot);
+    slot_end(slot);
+    assert_false(is_served);
+    assert_int_equal(read(kernel, &out, sizeof(out)), sizeof(out));
+    assert_int_equal(out.error, -ENOSYS);
+}
+
 T_MAIN(FIXED(a_change_that_was_only_read_is_served), FIXED(a_change_that_was_started_gets_eio),
        FIXED(a_change_that_was_started_gets_eio_if_a_signal_ends_its_wait),
        FIXED(a_flush_that_is_given_up_during_a_restart_logs_its_file),
@@ -209,4 +224,5 @@ T_MAIN(FIXED(a_change_that_was_only_read_is_served), FIXED(a_change_that_was_sta
        FIXED(a_request_whose_thread_has_crashed_twice_gets_eio),
        FIXED(an_unfinished_release_is_no_lock_request),
        FIXED(a_pause_waits_for_a_change_but_not_for_a_lock),
-       FIXED(a_pause_waits_for_a_close_which_may_submit_a_job))
+       FIXED(a_pause_waits_for_a_close_which_may_submit_a_job),
+       FIXED(an_unknown_request_gets_enosys_and_reaches_no_handler))

@@ -169,7 +169,8 @@ TEST(a_close_waits_for_its_own_process_unless_that_is_seen_to_live)
 {
     for (enum caller_state is = CALLER_LIVES; is <= CALLER_HIDDEN; is++) {
         write_under_lock(HOLDER, is, 0);
-        assert_int_equal(stores_output(run(call_of(FUSE_FLUSH, HOLDER, LOCK_FILE))), is != CALLER_LIVES && is != CALLER_HAS_SIGINT);
+        assert_int_equal(stores_output(run(call_of(FUSE_FLUSH, HOLDER, LOCK_FILE))),
+                         is != CALLER_LIVES && is != CALLER_HAS_SIGINT);
     }
 }
 
@@ -241,14 +242,12 @@ TEST(after_a_restart_inherited_locks_wait_for_inherited_writes)
 }
 
 T_MAIN(T(an_unlock_waits_only_for_writers_that_are_killed_or_gone),
-T(so_do_a_downgrade_and_the_unlock_of_a_part),
-T(an_exit_that_was_let_go_counts_as_ended),
-T(a_close_waits_for_its_own_process_unless_that_is_seen_to_live),
-T(a_hidden_writer_counts_as_ended_after_an_abort),
-T(a_close_by_a_process_without_the_lock_waits_for_nothing),
-T(a_writer_that_has_closed_its_file_is_forgotten),
-T(a_brief_lock_reads_nothing_from_proc),
-T(unlocks_of_parts_in_quick_succession_read_it_once),
-T(an_unlock_waits_for_a_change_that_has_outlived_its_process_and_for_its_transaction),
-T(a_lock_waits_for_the_close_of_an_owner_with_the_same_id),
-T(after_a_restart_inherited_locks_wait_for_inherited_writes))
+       T(so_do_a_downgrade_and_the_unlock_of_a_part), T(an_exit_that_was_let_go_counts_as_ended),
+       T(a_close_waits_for_its_own_process_unless_that_is_seen_to_live),
+       T(a_hidden_writer_counts_as_ended_after_an_abort),
+       T(a_close_by_a_process_without_the_lock_waits_for_nothing),
+       T(a_writer_that_has_closed_its_file_is_forgotten), T(a_brief_lock_reads_nothing_from_proc),
+       T(unlocks_of_parts_in_quick_succession_read_it_once),
+       T(an_unlock_waits_for_a_change_that_has_outlived_its_process_and_for_its_transaction),
+       T(a_lock_waits_for_the_close_of_an_owner_with_the_same_id),
+       T(after_a_restart_inherited_locks_wait_for_inherited_writes))

@@ -462,6 +462,34 @@ TEST(the_list_has_each_quota_with_its_present_path)
     pair_end(&p);
 }
 
+static void answer_again(void *client)
+{
+    fake_mute(client, BYTES_NONE);
+}
+
+TEST(every_mount_waits_for_quota_whose_release_a_silent_mount_delays)
+{
+    struct pair p = pair_begin();
+    struct mount silent = mount_on(p.k);
+    const fs_ino dir = limited_dir(p.a.v, FS_ROOT, "d", BYTES, "4K");
+    (void)save_in(p.a.v, dir, "old", "1");
+    struct volume_file *f = create_in(p.b.v, dir, "new", 0);
+    struct key questions, end;
+    /* Once they have answered, the others are past the scan in which a new mount adopts removed files. */
+    (void)make_file(p.a.v, FS_ROOT, "first");
+    T_OK(volume_unlink(p.a.v, FS_ROOT, "first", &root));
+    T_EVENTUALLY(fake_count_keys(p.k, 'O') == 0);
+    range_questions(&questions, &end);
+    fake_mute(silent.client, key_view(&questions));
+    T_OK(volume_unlink(p.a.v, dir, "old", &root));
+    T_EVENTUALLY(__atomic_load_n(&p.b.v->core->delayed_ns, __ATOMIC_RELAXED));
+    fake_after_read(p.b.client, answer_again, silent.client);
+    put(f, "2", 0);
+    volume_file_close(f);
+    mount_end(&silent);
+    pair_end(&p);
+}
+
 T_MAIN(T(a_limit_is_set_read_changed_and_removed_and_never_listed),
        T(a_bad_limit_is_refused_and_changes_nothing),
        T(no_quota_can_be_set_while_old_mounts_may_run), T(removing_the_directory_ends_its_quota),
@@ -482,4 +510,5 @@ T_MAIN(T(a_limit_is_set_read_changed_and_removed_and_never_listed),
        T(an_unnamed_file_counts_where_it_gets_its_name),
        T(a_file_with_older_links_on_both_sides_counts_once_and_can_be_renamed_on_each),
        T(df_shows_the_quota_but_no_more_space_than_the_disks_have),
-       T(the_list_has_each_quota_with_its_present_path))
+       T(the_list_has_each_quota_with_its_present_path),
+       T(every_mount_waits_for_quota_whose_release_a_silent_mount_delays))
