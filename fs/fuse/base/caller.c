@@ -10,7 +10,7 @@
 #include "fs/fuse/base/caller.h"
 
 /* Fields of /proc/PID/stat, as proc(5) numbers them. */
-enum { STAT_STATE = 3, STAT_FLAGS = 9, STAT_EXIT_CODE = 52 };
+enum { STAT_STATE = 3, STAT_PGRP = 5, STAT_TPGID = 8, STAT_FLAGS = 9, STAT_EXIT_CODE = 52 };
 #define PF_EXITING 0x4
 
 #define SIGNAL_BIT(signal) (UINT64_C(1) << ((signal) - 1))
@@ -79,19 +79,26 @@ static uint64_t fatal_signals(const char *status)
     return ~(HARMLESS_BY_DEFAULT | status_mask(status, "\nSigCgt:"));
 }
 
-/* *ret_status: as of wait(2); 0 if we may not trace it. While a process is in execve(2), which closes files too, a
- * reader of its stat may have to wait until that is done, and so for us. So ask only about one without memory. */
-static bool is_exiting(pid_t pid, int *ret_status)
+/* Those of /proc/PID/stat from STAT_STATE on, or NULL. While a process is in execve(2), which closes files too, a
+ * reader of its stat may have to wait until that is done, and so for us. */
+static GStrv stat_fields(pid_t pid)
 {
     bool gone;
     g_autofree char *stat = proc_read(pid, "stat", &gone);
     const char *name_end = stat ? strrchr(stat, ')') : NULL;
 
     if (!name_end)
-        return false;
+        return NULL;
     g_auto(GStrv) fields = g_strsplit(name_end + strlen(") "), " ", 0);
-    if (g_strv_length(fields) <= STAT_EXIT_CODE - STAT_STATE ||
-        !(strtoul(fields[STAT_FLAGS - STAT_STATE], NULL, 10) & PF_EXITING))
+    return g_strv_length(fields) > STAT_EXIT_CODE - STAT_STATE ? TAKE(fields) : NULL;
+}
+
+/* Only for a thread without memory, which is not in execve(2). *ret_status: as of wait(2); 0 if we may not trace it. */
+static bool is_exiting(pid_t pid, int *ret_status)
+{
+    g_auto(GStrv) fields = stat_fields(pid);
+
+    if (!fields || !(strtoul(fields[STAT_FLAGS - STAT_STATE], NULL, 10) & PF_EXITING))
         return false;
     *ret_status = (int)strtol(fields[STAT_EXIT_CODE - STAT_STATE], NULL, 10);
     return true;
@@ -118,6 +125,13 @@ enum caller_state caller_state(pid_t pid)
     if (own & fatal_signals(status))
         return CALLER_KILLED;
     return (own | shared) & SIGNAL_BIT(SIGINT) ? CALLER_HAS_SIGINT : CALLER_LIVES;
+}
+
+bool caller_is_in_foreground(pid_t pid)
+{
+    g_auto(GStrv) fields = stat_fields(pid);
+
+    return fields && strcmp(fields[STAT_PGRP - STAT_STATE], fields[STAT_TPGID - STAT_STATE]) == 0;
 }
 
 /* Signal 0 is not sent. */

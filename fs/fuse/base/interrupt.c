@@ -141,6 +141,17 @@ void interrupt_log_file(pid_t pid, uint64_t ino)
 
 /* --- the rule --- */
 
+/* Only Ctrl-C counts. Daemons send each other SIGINT, as PostgreSQL does to cancel a query, and do not expect EINTR.
+ * Without an INTERRUPT the request may be a read-ahead, whose thread could be anywhere by now. */
+static enum verdict judge_sigint(const struct caller_wait *w)
+{
+    const bool may_fail = w->kind == REQUEST_READS || w->kind == REQUEST_CHANGES;
+
+    if (!may_fail || !w->interrupted || !caller_is_in_foreground(w->pid))
+        return VERDICT_WAIT;
+    return w->kind == REQUEST_READS ? VERDICT_ABORT : VERDICT_WITHDRAW;
+}
+
 static enum verdict judge_by_state(const struct caller_wait *w)
 {
     const enum caller_state state = caller_state(w->pid);
@@ -155,9 +166,7 @@ static enum verdict judge_by_state(const struct caller_wait *w)
     case CALLER_EXITS:
         return w->stalled_ns >= EXIT_STALL_NS ? let_go(w->pid, state) : VERDICT_WAIT;
     case CALLER_HAS_SIGINT:
-        if (w->kind == REQUEST_READS)
-            return VERDICT_ABORT;
-        return w->kind == REQUEST_CHANGES ? VERDICT_WITHDRAW : VERDICT_WAIT;
+        return judge_sigint(w);
     case CALLER_LIVES:
         break;
     }

@@ -12,6 +12,12 @@
 #define HOUR      3600
 
 static enum caller_state caller;
+static bool is_daemon;
+
+bool caller_is_in_foreground(pid_t pid UNUSED)
+{
+    return !is_daemon;
+}
 
 enum caller_state caller_state(pid_t pid UNUSED)
 {
@@ -23,6 +29,7 @@ static void new_caller(enum caller_state is)
     caller = CALLER_GONE;
     assert_false(interrupt_sweep());
     caller = is;
+    is_daemon = false;
 }
 
 static enum verdict after(enum request_kind kind, unsigned seconds, unsigned stalled_seconds)
@@ -153,6 +160,14 @@ TEST(an_abort_overrules_a_change_in_either_order)
     assert_true(is_cancelled_after(withdrawal_force, change));
 }
 
+TEST(a_sigint_that_a_daemon_handles_ends_nothing)
+{
+    new_caller(CALLER_HAS_SIGINT);
+    is_daemon = true;
+    assert_int_equal(after(REQUEST_READS, HOUR, HOUR), VERDICT_WAIT);
+    assert_int_equal(after(REQUEST_CHANGES, HOUR, HOUR), VERDICT_WAIT);
+}
+
 T_MAIN(T(a_handled_sigint_ends_only_what_has_no_effect), T(an_exit_waits_while_its_flush_advances),
        T(an_exit_without_progress_waits_once),
        T(a_thread_that_a_normal_exit_has_killed_waits_for_the_files),
@@ -162,4 +177,5 @@ T_MAIN(T(a_handled_sigint_ends_only_what_has_no_effect), T(an_exit_waits_while_i
        T(one_that_waits_for_the_cluster_gets_three_seconds_unless_it_is_killed),
        T(the_getattr_after_a_create_belongs_to_that_change),
        T(a_change_overrules_a_withdrawal_in_either_order),
-       T(an_abort_overrules_a_change_in_either_order))
+       T(an_abort_overrules_a_change_in_either_order),
+       T(a_sigint_that_a_daemon_handles_ends_nothing))
