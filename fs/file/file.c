@@ -2,10 +2,29 @@
 /* Open files: create, open, read, write, append, flush, close. */
 #include "fs/file/file.h"
 
+#include <inttypes.h>
+#include "cluster/base/log.h"
 #include "fs/acl/acl.h"
 #include "fs/orphan/orphan.h"
 #include "fs/prefetch/prefetch.h"
 #include "fs/tree/tree.h"
+
+/* After a call that began under `session` has left the file empty, which its program will rely on. If the outcome came
+ * only after that session had ended, another mount may have saved the file meanwhile, and the two texts would mix. */
+static int confirm_empty(struct vnode *vn, int flags, uint64_t session)
+{
+    struct inode n = {0};
+    int rc = 0;
+    while (rc == 0 && !(flags & O_APPEND) && volume_next_session(vn->v, &session))
+        rc = vnode_refresh(vn, &n);
+    if (rc == 0 && n.size == 0)
+        return 0;
+    if (rc == 0)
+        log_limited(LOG_WARN, "saved meanwhile",
+                    "a save gets EIO, because the file was written while this mount was cut off: "
+                    "find MOUNTPOINT -inum %" PRIu64, vn->ino);
+    return -EIO;
+}
 
 int volume_create(struct volume *v, fs_ino dir, const char *name, const struct volume_caller *who,
                   uint32_t mode, int flags, struct volume_file **ret, struct volume_attr *ret_attr)
@@ -19,6 +38,11 @@ int volume_create(struct volume *v, fs_ino dir, const char *name, const struct v
         rc = name_make(v, dir, name, who, &what, &n);
     if (rc)
         return rc;
+    rc = flags & (O_TRUNC | O_EXCL) ? confirm_empty(vn, flags, session) : 0;
+    if (rc) {
+        vnode_put(vn);
+        return rc;
+    }
     vnode_held(vn, session);
     *ret = file_create(vn, flags);
     inode_to_attr(&n, ret_attr);
@@ -137,17 +161,25 @@ int volume_file_setattr(struct volume_file *f, const struct volume_caller *who, 
                         const struct volume_attr *a, struct volume_attr *ret)
 {
     struct setattr s = {.who = who, .which = which, .a = a};
-    int rc = volume_file_usable(f);
+    const bool empties = (which & VOLUME_SIZE) && a->size == 0;
+    struct volume_attr after;
+    uint64_t session;
+    int rc = may_change(f, &session);
     if (rc)
         return rc;
-    if ((which & VOLUME_SIZE) && a->size == 0) {
+    if (empties) {
         if (rollback_applies(f))
             s.rewriter = f;
         else
             file_end_rewrite(f);
     }
-    return which ? inode_setattr(f->vn->v, f->vn->ino, s, ret)
-                 : volume_getattr(f->vn->v, f->vn->ino, ret);
+    rc = which ? inode_setattr(f->vn->v, f->vn->ino, s, &after)
+               : volume_getattr(f->vn->v, f->vn->ino, &after);
+    if (rc == 0 && empties)
+        rc = confirm_empty(f->vn, f->flags, session);
+    if (rc == 0)
+        *ret = after;
+    return rc;
 }
 
 int volume_flush(struct volume_file *f)
