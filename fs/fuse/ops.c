@@ -21,20 +21,21 @@
 #include "fs/quota/quota.h"
 #include "fs/tree/tree.h"
 
+/* All that raftfs wants, since the defaults of libfuse change with its version. channel.c adds newer ones.
+ * Without POSIX_ACL the owning group would get all that an ACL's mask allows; the volume applies the umask.
+ * Splicing would only add pipes, and the entries of READDIRPLUS would be asked for again at once. */
+#define CAPABILITIES                                                                               \
+    (FUSE_CAP_ASYNC_DIO | FUSE_CAP_ASYNC_READ | FUSE_CAP_ATOMIC_O_TRUNC |                          \
+     FUSE_CAP_AUTO_INVAL_DATA | FUSE_CAP_CACHE_SYMLINKS | FUSE_CAP_DONT_MASK |                     \
+     FUSE_CAP_EXPORT_SUPPORT | FUSE_CAP_FLOCK_LOCKS | FUSE_CAP_IOCTL_DIR | FUSE_CAP_POSIX_ACL |    \
+     FUSE_CAP_POSIX_LOCKS)
+
 static void op_init(void *userdata, struct fuse_conn_info *conn)
 {
     const struct daemon *d = userdata;
 
     conn->max_read = d->max_read; /* libfuse wants the option to be said twice */
-    /* The data is in our memory: splicing would only add pipes. */
-    conn->want &= ~(unsigned)(FUSE_CAP_SPLICE_READ | FUSE_CAP_SPLICE_WRITE | FUSE_CAP_SPLICE_MOVE);
-    /* Without cached attributes a READDIRPLUS entry is asked for again at once. */
-    conn->want &= ~(unsigned)(FUSE_CAP_READDIRPLUS | FUSE_CAP_READDIRPLUS_AUTO);
-    /* A link's target is the same as long as its inode lives. */
-    conn->want |= conn->capable & (FUSE_CAP_EXPORT_SUPPORT | FUSE_CAP_CACHE_SYMLINKS);
-    /* Not optional: without it the owning group would get all that an ACL's mask allows. The volume applies
-     * the umask, unless there is a default ACL. */
-    conn->want |= conn->capable & (FUSE_CAP_POSIX_ACL | FUSE_CAP_DONT_MASK);
+    conn->want = conn->capable & CAPABILITIES;
     conn->max_write = (unsigned)MAX_IO;
     conn->max_readahead = (unsigned)MIN(MAX_IO, KIB(d->readahead_kib));
     /* Read-ahead and RELEASE: what waits for a group that is out of reach keeps its place. */

@@ -96,6 +96,14 @@ static bool takes_lock(const struct fuse_in_header *h)
            ((const struct fuse_lk_in *)(const void *)(h + 1))->lk.type != F_UNLCK;
 }
 
+/* A newer libfuse passes some later requests to the handlers of older ones, past the tables that tell changes from
+ * reads. After ENOSYS the kernel sends the older request. */
+static bool is_known(const struct fuse_in_header *h)
+{
+    return h->opcode <= FUSE_COPY_FILE_RANGE || h->opcode == FUSE_TMPFILE ||
+           h->opcode == OPCODE_STATX;
+}
+
 /* FSYNC is not: it may have used up the report of a loss. */
 static bool is_repeatable(const struct fuse_in_header *h)
 {
@@ -248,6 +256,10 @@ struct fuse_in_header *slot_start(struct slot *slot)
     g_queue_push_tail_link(&s->running, &slot->link);
     pthread_mutex_unlock(&s->lock);
     current = slot;
+    if (!is_known(h)) {
+        (void)reply(s, h->unique, ENOSYS);
+        return NULL;
+    }
     const bool is_fatal = slot->record->crashes >= CRASHES_MAX;
     if (is_fatal)
         log_event(LOG_ERROR, "a request that keeps crashing raftfs gets EIO: opcode=%u process=%u",

@@ -36,7 +36,7 @@ const GArray *slots_unfinished(const struct slots *s);
 /* The next request, inherited ones first. 0, or the negative errno of read(2); it blocks if the device does. */
 NODISCARD int slots_read(struct slots *s, struct slot **ret);
 /* Before it has any effect. Waits during a pause. The caller may change the request, and SLOT_HEADROOM bytes
- * before it, until slot_end. NULL: it must not be repeated, and has got EIO. */
+ * before it, until slot_end. NULL: it has got its reply, ENOSYS if it is unknown or EIO if it must not be repeated. */
 struct fuse_in_header *slot_start(struct slot *slot);
 void slot_end(struct slot *slot); /* on the same thread, in either case */
 /* Of the request that this thread has started: its number and kind; whether an earlier process had started it, too. */
