@@ -386,6 +386,12 @@ void volume_freeing_delayed(struct volume *v)
     __atomic_store_n(&v->core->delayed_ns, clock_mono_ns(), __ATOMIC_RELAXED);
 }
 
+bool volume_freeing_is_delayed(struct volume *v)
+{
+    uint64_t delayed_ns = __atomic_load_n(&v->core->delayed_ns, __ATOMIC_RELAXED);
+    return delayed_ns && clock_mono_ns() - delayed_ns < v->core->space_wait_ns;
+}
+
 void volume_thread_fail_fast(bool on)
 {
     thread_fails_fast = on;
@@ -396,7 +402,7 @@ bool volume_space_expected(struct volume *v, uint64_t began_ns)
     uint64_t freed_ns = __atomic_load_n(&v->core->freed_ns, __ATOMIC_RELAXED);
     uint64_t delayed_ns = __atomic_load_n(&v->core->delayed_ns, __ATOMIC_RELAXED);
     uint64_t since_ns = MAX(MIN(freed_ns, began_ns), MIN(delayed_ns, began_ns + DELAY_MAX_NS));
-    return freed_ns && clock_mono_ns() < since_ns + v->core->space_wait_ns && !thread_fails_fast &&
+    return since_ns && clock_mono_ns() < since_ns + v->core->space_wait_ns && !thread_fails_fast &&
            !thread_is_background;
 }
 

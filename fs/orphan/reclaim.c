@@ -29,6 +29,7 @@
 #define QUIET_STEPS  10 /* without a question: now the keeper looks less often */
 #define QUIET_NS     UINT64_C(5000000000)
 #define MEMBER_STEPS 5 /* between two looks for mounts that have ended */
+#define OVERDUE_NS   UINT64_C(1000000000) /* a question is open for so long after its answer here */
 #define SOON_MS      1000
 #define PAUSE_NS     UINT64_C(1000000000) /* between two questions: each costs every mount an answer */
 
@@ -153,13 +154,22 @@ static bool in_use(struct volume *v, fs_ino ino)
     return held;
 }
 
+struct answered {
+    uint64_t round, ns;
+};
+
 static int answer(struct keeper *k, uint64_t asker, struct bytes question)
 {
     struct dec d = dec_of(question);
     uint64_t round = dec_u64(&d);
-    const uint64_t *last = g_hash_table_lookup(k->answered, &asker);
-    if (!dec_ok(&d) || (last && *last == round))
+    const struct answered *last = g_hash_table_lookup(k->answered, &asker);
+    if (!dec_ok(&d))
         return 0;
+    if (last && last->round == round) {
+        if (clock_mono_ns() - last->ns >= OVERDUE_NS) /* another mount has not answered */
+            volume_freeing_delayed(k->v);
+        return 0;
+    }
     struct enc e CLEANUP(enc_finish) = {0};
     enc_u64(&e, round);
     GArray *inos = g_array_new(FALSE, FALSE, sizeof(fs_ino));
@@ -177,8 +187,9 @@ static int answer(struct keeper *k, uint64_t asker, struct bytes question)
     txn_exists(&t, KEY(key_question(asker)));
     txn_renew(&t, KEY(key_answer(asker, own)), enc_view(&e));
     int rc = volume_run_under(k->v, &t, own);
+    const struct answered now = {round, clock_mono_ns()};
     if (rc == 0)
-        g_hash_table_replace(k->answered, g_memdup2(&asker, 8), g_memdup2(&round, 8));
+        g_hash_table_replace(k->answered, g_memdup2(&asker, 8), g_memdup2(&now, sizeof(now)));
     return rc < 0 ? rc : 0;
 }
 
@@ -473,6 +484,8 @@ static void keeper_step(struct keeper *k)
 static uint64_t pause_ns(const struct keeper *k)
 {
     uint64_t ns = __atomic_load_n(&k->v->orphan->keeper_ns, __ATOMIC_RELAXED);
+    if (g_hash_table_size(k->answered) > 0)
+        ns = MIN(ns, OVERDUE_NS);
     return k->awaited ? ASKING_NS : k->quiet < QUIET_STEPS ? ns : MAX(ns, QUIET_NS);
 }
 

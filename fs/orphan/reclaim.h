@@ -19,15 +19,15 @@ struct orphan_state {
 /* The keeper's own state; its thread alone uses it. */
 struct keeper {
     struct volume *v;
-    GHashTable *answered;    /* asker -> round answered last; empty when there is no question */
-    GArray *asked;           /* fs_ino: of the question under way; empty: none */
-    GHashTable *awaited;     /* sessions asked */
-    uint64_t session;        /* that asked */
-    uint64_t asked_ns;       /* when */
-    uint64_t members_ns;     /* of the last periodic look for mounts that have ended */
-    unsigned quiet;          /* steps since a mount had a question */
-    unsigned turn;           /* of the orphans */
-    unsigned seen;           /* of these: so many can wait, for the last look found them */
+    GHashTable *answered; /* asker -> its last struct answered; empty when there is no question */
+    GArray *asked;        /* fs_ino: of the question under way; empty: none */
+    GHashTable *awaited;  /* sessions asked */
+    uint64_t session;     /* that asked */
+    uint64_t asked_ns;    /* when */
+    uint64_t members_ns;  /* of the last periodic look for mounts that have ended */
+    unsigned quiet;       /* steps since a mount had a question */
+    unsigned turn;        /* of the orphans */
+    unsigned seen;        /* of these: so many can wait, for the last look found them */
     struct group_set silent; /* in this step */
     struct group_set heard;  /* the same: these answer */
     uint64_t holds_for;      /* the session under which all open files are held */

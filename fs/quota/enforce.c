@@ -272,7 +272,7 @@ static bool reclaim_is_under_way(struct volume *v, uint64_t began_ns)
     pthread_mutex_lock(&v->lock);
     bool orphans = g_hash_table_size(v->orphans.inos) > v->quota->holders;
     pthread_mutex_unlock(&v->lock);
-    return orphans && volume_space_expected(v, began_ns);
+    return (orphans || volume_freeing_is_delayed(v)) && volume_space_expected(v, began_ns);
 }
 
 /* Reads the current usage, and checks that `want` fits. Releases the quota lock meanwhile. */
