@@ -125,7 +125,7 @@ class Postgres(Bank):
     SETTINGS = ("listen_addresses=", "shared_buffers=256kB", "max_connections=8", "dynamic_shared_memory_type=sysv",
                 "checkpoint_timeout=30s", "min_wal_size=2MB", "max_wal_size=8MB", "autovacuum=off", "jit=off")
     CORRUPTION = "XX001", "XX002", "23505"  # of data, of an index, and a duplicate key
-    RECOVERING = "57P03"
+    BUSY = "57P03", "57014"  # the server recovers; the query was cancelled
     per_branch = 60
     stream = None
 
@@ -170,7 +170,7 @@ class Postgres(Bank):
             elif kind == b"Z":
                 self.stream = stream
         if error:
-            raise (Wrong if error["C"] in self.CORRUPTION else Busy if error["C"] == self.RECOVERING else Error)(error["M"])
+            raise (Wrong if error["C"] in self.CORRUPTION else Busy if error["C"] in self.BUSY else Error)(error["M"])
         if not self.stream:
             raise ConnectionError("the server has closed the connection")
         return rows

@@ -16,10 +16,11 @@ import traceback
 
 from databases import Postgres, Redis, Sqlite
 from files import Bulk, Ext4, Git, Rename
+from locked_job import LockedJob
 from program import OWNER, RIVAL, Busy, Error, Wrong, load, tell
 
 PROGRAMS = {"postgres": Postgres, **dict.fromkeys(Sqlite.MODES, Sqlite), "git": Git, "redis": Redis, "ext4": Ext4,
-            "rename": Rename, "bulk": Bulk}
+            "rename": Rename, "locked-job": LockedJob, "bulk": Bulk}
 
 
 def rest(program, fault):

@@ -9,19 +9,22 @@ import signal
 import threading
 import time
 
+import locked_job
 import service
 import slow_parts
-from cluster import HERE, output_of
+from cluster import HERE, output_of, run
 from faults import MIB, resize
 from lane import within
-from report import eventually, require
+from program import Wrong
+from report import PATIENCE, eventually, require
 
 # A session takes 30 seconds to time out, so those faults are rare.
 WEIGHTS = {"crash": 14, "restart": 3, "remount": 2, "evict": 8, "evict-rival": 6, "timeout": 2, "timeout-rival": 1,
            "lost-answers": 4, "rival": 1, "node": 3, "all-nodes": 1, "failover": 5, "signals": 6, "shard-move": 4,
-           "full-disk": 2, "quota": 3, "slow-link": 2, "slow-disk": 2, "flapping-link": 1, "flapping-disk": 1}
+           "full-disk": 2, "quota": 3, "slow-link": 2, "slow-disk": 2, "flapping-link": 1, "flapping-disk": 1,
+           "kill-job": 4, "cancel-query": 3}
 # For these faults raftfs(7) names neither a loss nor an error.
-HARMLESS = {"guest": {"restart", "rival", "node", "signals", "shard-move",
+HARMLESS = {"guest": {"restart", "rival", "node", "signals", "shard-move", "kill-job", "cancel-query",
                       "slow-link", "slow-disk", "flapping-link", "flapping-disk"}}
 HARMLESS["writeback"] = HARMLESS["guest"] | {"all-nodes"}
 HARMLESS["ordinary"] = HARMLESS["writeback"] | {"timeout", "lost-answers"}
@@ -36,10 +39,10 @@ def applies(fault, mount_kind):
 
 
 def tolerated(fault, mount_kind):
-    """What programs may report. A rival's locks keep them out on any filesystem, and a driver may then give up."""
+    """What programs may report. A rival or a cancel stops them on any filesystem, and a driver may then give up."""
     if fault not in HARMLESS[mount_kind]:
         return service.TROUBLES
-    return ("busy", "exit") if fault == "rival" else ()
+    return ("busy", "exit") if fault in ("rival", "cancel-query") else ()
 
 
 class Injector:
@@ -203,6 +206,48 @@ class Injector:
                     with contextlib.suppress(ProcessLookupError):
                         os.kill(pid, signal.SIGHUP)
             self.cluster.nodes[node].send_signal(signal.SIGCONT)
+        self.cluster.await_health()
+
+    @contextlib.contextmanager
+    def outage(self):
+        nodes = [self.cluster.nodes[node] for node in self.random.sample(self.other_nodes(), 2)]
+        for node in nodes:
+            node.send_signal(signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            for node in nodes:
+                node.send_signal(signal.SIGCONT)
+
+    def services_of(self, program):
+        return [s for s in self.lane.services if s.program == program]
+
+    def kill_job(self):
+        """The job ends during an outage, with its output in the buffer. Another mount takes over."""
+        self.aim(["locked-job"], may_release=False)
+        for s in self.services_of("locked-job"):
+            require(s.exposed.wait(PATIENCE), "the job writes no draft")
+            with self.outage():
+                for job in s.children():
+                    os.kill(job, self.random.choice((signal.SIGKILL, signal.SIGTERM, signal.SIGUSR1)))
+                time.sleep(3.5)  # the mount lets a killed process go
+            try:
+                locked_job.succeed(f"{self.lane.other.top}/{s.directory}", s.data)
+            except Wrong as e:
+                s.wrong = str(e)
+        self.cluster.await_health()
+
+    def cancel_query(self):
+        """A query waits for an outage, and its backend gets the SIGINT by which PostgreSQL cancels it."""
+        self.aim(["postgres"], may_release=False)
+        servers = [pid for s in self.services_of("postgres") for pid in s.children()]
+        with self.outage():
+            time.sleep(1.5)  # the mount's leases end
+            self.release()
+            time.sleep(0.5)
+            for server in servers:
+                run("pkill", "-INT", "-P", str(server), "-f", "^postgres: test ")
+            time.sleep(1.5)
         self.cluster.await_health()
 
     def shard_move(self):

@@ -44,6 +44,10 @@ class Service:
         driver = children([self.process.pid])
         return driver + children(driver) if self.program == "postgres" else driver
 
+    def children(self):
+        """Those of the driver."""
+        return children(children([self.process.pid]))
+
     def supervise(self):
         while not self.wrong:
             with self.lock:
