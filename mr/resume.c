@@ -2,6 +2,7 @@
 #include "mr/resume.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include "cluster/base/level.h"
 
 bool resume_has_work(const struct state *st, const struct job_record *j)
@@ -14,14 +15,40 @@ bool resume_has_work(const struct state *st, const struct job_record *j)
            spec_is_resumable(spec);
 }
 
+static bool error_says(const struct job_record *j, const char *text)
+{
+    return j->error.n && memmem(j->error.p, j->error.n, text, strlen(text));
+}
+
+/* A higher value for the limit that the error is about; NULL: it is not about an item. */
+static const char *suggest_limit(struct arena *a, const struct job_record *j)
+{
+    struct spec *s CLEANUP(spec_destroy) = NULL;
+    if (spec_parse("spec", (const char *)j->spec.p, j->spec.n, &s, NULL) < 0)
+        return NULL;
+    if (error_says(j, " s (timeout)"))
+        return arena_printf(a, "timeout: %" PRIu64 "m", MAX(6 * s->timeout_ms / 60000, 1));
+    if (error_says(j, "needs more memory"))
+        return arena_printf(a, "memory: %" PRIu64 "M", s->memory >> 19);
+    if (error_says(j, "bad records"))
+        return arena_printf(a, "skip-bad: %u", CLAMP(10 * s->skip_bad, 10, SPEC_SKIP_MAX));
+    if (error_says(j, "failed attempt") || error_says(j, "every item failed"))
+        return arena_printf(a, "tries: %u", MIN(2 * s->tries, SPEC_TRIES_MAX));
+    return NULL;
+}
+
 void resume_advise(const struct state *st, struct arena *a, struct bytes name, struct job_record *j)
 {
-    if (resume_has_work(st, j))
-        j->error = bytes_str(arena_printf(
-            a,
-            "%.*sTo go on without repeating the finished items, run at the top of the mount: "
-            "echo resume >jobs/%.*s/ctl\n",
-            (int)j->error.n, (const char *)j->error.p, (int)name.n, (const char *)name.p));
+    if (!resume_has_work(st, j))
+        return;
+    const char *ctl = arena_printf(a, "jobs/%.*s/ctl", (int)name.n, (const char *)name.p);
+    const char *limit = suggest_limit(a, j);
+    j->error = bytes_str(arena_printf(
+        a,
+        "%.*sTo go on without repeating the finished items, run at the top of the mount: "
+        "echo resume >%s\n%s",
+        (int)j->error.n, (const char *)j->error.p, ctl,
+        limit ? arena_printf(a, "To raise " RESUME_LIMITS " as well: echo 'resume %s' >%s\n", limit, ctl) : ""));
 }
 
 /* --- the job's own result --------------------------------------------------------------------- */

@@ -18,7 +18,8 @@ static inline bool spec_is_resumable(const struct spec *s)
 
 /* True if the job is of that kind, and has failed, was killed, or has skipped items. */
 bool resume_has_work(const struct state *st, const struct job_record *j);
-/* Appends the command to the error of a job that has just ended, if it can be resumed. */
+#define RESUME_LIMITS "timeout, memory, tries or skip-bad" /* that `resume` can set */
+/* Appends the commands to the error of a job that has just ended, if it can be resumed. */
 void resume_advise(const struct state *st, struct arena *a, struct bytes name,
                    struct job_record *j);
 

@@ -11,7 +11,7 @@
 #include "mr/job_acl.h"
 #include "mr/preview.h"
 
-#define VERB_MAX 64
+#define VERB_MAX 256
 
 static const struct name_of {
     const char *name;

@@ -32,6 +32,7 @@ static const char readme[] =
     "    cat jobs/wc/error                         why it failed\n"
     "    echo kill > jobs/wc/ctl                   kill it\n"
     "    echo resume > jobs/NAME/ctl               with each: run only the items that are left\n"
+    "    echo resume timeout: 1h > jobs/NAME/ctl   the same with a higher limit\n"
     "    raftfs-run wc.job                         test it on this machine\n"
     "\n"
     "Sum by columns of CSV files, sum.job:\n"
@@ -383,8 +384,9 @@ int jobs_control(struct jobs_overlay *o, struct bytes name, uint64_t epoch, cons
 {
     struct state st;
     bool done = false;
-    if (strcmp(verb, "resume") == 0)
-        return jobs_resume(o, name, epoch, who);
+    const size_t word = strcspn(verb, " \t\n");
+    if (bytes_eq(bytes_of(verb, word), bytes_str("resume")))
+        return jobs_resume(o, name, epoch, verb + word, who);
     if (strcmp(verb, "kill") != 0)
         return -EINVAL;
     int rc = jobs_state(o, &st);

@@ -65,7 +65,8 @@ NODISCARD int jobs_last_error(struct state *st, uint32_t uid, GString *out);
 int jobs_control(struct jobs_overlay *o, struct bytes name, uint64_t epoch, const char *verb,
                  const struct volume_caller *who);
 bool jobs_may_control(const struct volume_caller *who, const struct job_record *j);
-/* resume_ctl.c. The verb `resume`. */
-int jobs_resume(struct jobs_overlay *o, struct bytes name, uint64_t run, const struct volume_caller *who);
+/* resume_ctl.c. The verb `resume`. limits: the text after it. */
+int jobs_resume(struct jobs_overlay *o, struct bytes name, uint64_t run, const char *limits,
+                const struct volume_caller *who);
 /* Gives the last line of a run that has ended. Of any other nothing, unless it blocks until then. */
 int jobs_wait(struct jobs_overlay *o, struct bytes name, uint64_t epoch, bool block, GString *out);

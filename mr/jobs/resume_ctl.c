@@ -132,6 +132,38 @@ static int check_job(struct submit *s, const struct job_record *j)
     return rc == 0 && spec->output && job_ended(j->state) ? check_output(s, j, spec) : rc;
 }
 
+static int set_limit(struct submit *s, GString *spec, const char *written, const char *value)
+{
+    static const char *const limits[] = {"timeout", "memory", "tries", "skip-bad", NULL};
+    g_autofree char *key = g_strdelimit(g_ascii_strdown(written, -1), "_", '-');
+    if (!g_strv_contains(limits, key))
+        return errmsg_set(&s->msg, -ERR_CONFIG,
+                          "%s: resume can only set " RESUME_LIMITS " (submit the job again)",
+                          written);
+    g_autofree char *why = spec_rewrite_key(spec, key, value);
+    return why ? errmsg_set(&s->msg, -ERR_CONFIG, "%s: %s", key, why) : 0;
+}
+
+/* They go into the text in the job's record, so they last, and nodes of all releases apply them. */
+static int set_limits(struct submit *s, struct job_record *j, const char *limits)
+{
+    if (!*limits)
+        return 0;
+    g_autoptr(GString) spec = g_string_new_len((const char *)j->spec.p, (gssize)j->spec.n);
+    g_autofree char *line = g_strdelimit(g_strdup(limits), "\r\n", ' ');
+    /* What precedes the first key, and then keys and values in turn. */
+    g_auto(GStrv) words = g_regex_split_simple("[,\\s]+([\\w-]+)\\s*:\\s*", line, G_REGEX_RAW, 0);
+    if (*words[0])
+        return errmsg_set(&s->msg, -ERR_CONFIG,
+                          "a limit needs a key and a colon (for example: resume timeout: 1h)");
+    int rc = 0;
+    for (char **key = words + 1; key[0] && key[1] && rc == 0; key += 2)
+        rc = set_limit(s, spec, key[0], key[1]);
+    struct spec *checked CLEANUP(spec_destroy) = NULL;
+    j->spec = arena_copy(&s->arena, bytes_of(spec->str, spec->len));
+    return rc < 0 ? rc : spec_parse("spec", spec->str, spec->len, &checked, &s->msg);
+}
+
 /* The job gets no rights that its user has lost since the submission. */
 static void renew_rights(struct submit *s, struct job_record *j)
 {
@@ -166,7 +198,7 @@ static int queue(struct submit *s, struct job_record *j, uint64_t version)
 }
 
 /* 0, a negative errno, or 1 if the record has changed meanwhile. */
-static int resume_once(struct submit *s)
+static int resume_once(struct submit *s, const char *limits)
 {
     struct job_record j;
     uint64_t version;
@@ -176,6 +208,8 @@ static int resume_once(struct submit *s)
     if (!jobs_may_control(s->who, &j))
         return jobs_errno(-ERR_DENIED);
     rc = check_job(s, &j);
+    if (rc == 0)
+        rc = set_limits(s, &j, limits);
     if (rc < 0) {
         const struct errmsg why = s->msg;
         errmsg_set(&s->msg, rc, "%s: not resumed: %s", s->file,
@@ -189,7 +223,7 @@ static int resume_once(struct submit *s)
     return rc == -ERR_FAILED ? 1 : jobs_errno(rc);
 }
 
-int jobs_resume(struct jobs_overlay *o, struct bytes name, uint64_t run,
+int jobs_resume(struct jobs_overlay *o, struct bytes name, uint64_t run, const char *limits,
                 const struct volume_caller *who)
 {
     struct submit s = {.o = o, .who = who, .name = name, .run = run};
@@ -197,7 +231,7 @@ int jobs_resume(struct jobs_overlay *o, struct bytes name, uint64_t run,
     int no = jobs_errno(jobs_state(o, &s.st));
     if (no == 0) /* The job must see the repairs that this mount has written. */
         no = volume_sync(o->v);
-    while (no >= 0 && (no = resume_once(&s)) > 0)
+    while (no >= 0 && (no = resume_once(&s, limits)) > 0)
         continue;
     if (no < 0 && s.msg.text[0])
         (void)!state_put(&s.st, key_last_error(&s.arena, who->uid),

@@ -457,6 +457,31 @@ int spec_parse(const char *file, const char *text, size_t n, struct spec **ret, 
     return rc;
 }
 
+/* The lines are copied as the parser has left them, so that all keys are in column 1. */
+char *spec_rewrite_key(GString *text, const char *name, const char *value)
+{
+    struct spec *trial CLEANUP(spec_destroy) = create_default(0);
+    char *why = NULL;
+    const struct spec_key *key = spec_find_key(name, &why);
+    if (!key || (why = set_value(trial, key, value)))
+        return why;
+    struct errmsg msg;
+    g_autoptr(GHashTable) seen = g_hash_table_new(g_str_hash, g_str_equal);
+    struct parser p = {.file = "spec", .msg = &msg, .spec = trial, .seen = seen};
+    g_autofree char *copy = plain_text(&p, text->str, text->len);
+    g_auto(GStrv) lines = g_strsplit(copy, "\n", -1);
+    g_autoptr(GString) others = g_string_new(NULL);
+    for (unsigned i = 0; lines[i] && (*lines[i] || lines[i + 1]); i++) {
+        const unsigned first = i;
+        if (parse_line(&p, lines, &i) < 0)
+            return g_strdup(msg.text);
+        for (unsigned k = first; k <= i && line_of(&p, key->name) != first + 1; k++)
+            g_string_append_printf(others, "%s\n", lines[k]);
+    }
+    g_string_printf(text, "%s%s: %s\n", others->str, key->name, value);
+    return NULL;
+}
+
 void spec_destroy(struct spec *s)
 {
     if (!s)

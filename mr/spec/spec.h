@@ -194,6 +194,10 @@ struct spec {
     uint64_t every_ms;  /* at most so often; 0: it is not kept */
 };
 
+/* Gives a key a value of one line, in the text of a valid spec with one stage. Returns NULL, or what is wrong with the
+ * value (g_free); the text is unchanged then. */
+char *spec_rewrite_key(GString *text, const char *name, const char *value);
+
 /* Checks all stages, and gives the first. file: the name errors begin with. -ERR_CONFIG with msg. */
 NODISCARD int spec_parse(const char *file, const char *text, size_t n, struct spec **ret,
                          struct errmsg *msg);

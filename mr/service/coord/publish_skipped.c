@@ -137,7 +137,7 @@ static int remove_skipped(struct coord *c, const struct coord_job *j)
 
 int coord_publish_skipped(struct coord *c, const struct coord_job *j)
 {
-    if (j->spec->skip_bad && incremental_replaces(j) && !coord_skipped(j))
+    if ((j->spec->skip_bad || j->rec.resumed) && incremental_replaces(j) && !coord_skipped(j))
         return remove_skipped(c, j);
     GString *places = g_string_new(NULL);
     int no = coord_skipped(j) ? gather(c, j, places) : 0;

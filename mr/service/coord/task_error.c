@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 #include "mr/base/escape.h"
+#include "mr/resume.h"
 #include "mr/stage.h"
 
 static void indent(GString *s, struct bytes text)
@@ -60,8 +61,9 @@ void task_error_text(GString *s, struct bytes name, const struct spec *spec,
     if (first && g_strstr_len((const char *)a->text.p, (gssize)first, " s (timeout)"))
         g_string_append_printf(s,
                                "remedy:  if it needs longer, write timeout: %" PRIu64
-                               "m or more, and submit the job again\n",
-                               MAX(6 * spec->timeout_ms / 60000, 1));
+                               "m or more%s\n",
+                               MAX(6 * spec->timeout_ms / 60000, 1),
+                               spec_is_resumable(spec) ? "" : ", and submit the job again");
     if (map) {
         g_string_append(s, "input:   ");
         escape_line(s, t->input);
