@@ -82,6 +82,7 @@ enum task_item {
     TASK_ITEM_FOLLOWS, /* as the next segment */
     TASK_ITEM_SAVED,   /* The journal has its outcome. */
     TASK_ITEM_DELETED,
+    TASK_ITEM_LIST_DELETED, /* In place of the size comes the number of items planned for the whole task. */
 };
 
 #define TASK_CHECK_BYTES     KIB(256) /* of each file that `raftfs-task check` gets, at least */

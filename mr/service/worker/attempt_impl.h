@@ -16,6 +16,7 @@ struct attempt_journal {
     GHashTable *stored;      /* the files of $MR_OUT: struct journal_file by its name, in the arena */
     struct enc report;       /* of TASK_JOURNAL */
     bool complete;           /* All of that has come, and all output so far is stored. */
+    uint64_t planned;        /* task_record.items */
     uint64_t output_bytes;   /* before compression */
     bool saved;              /* The next attempt needs its files, even if it has failed. */
 };

@@ -366,9 +366,21 @@ static int announce_item(struct feeder *f, const struct split_record *s, enum ta
     struct enc e CLEANUP(enc_finish) = {0};
     enc_u8(&e, (uint8_t)how);
     enc_raw(&e, &key, sizeof key);
-    enc_u64(&e, s->size);
+    enc_u64(&e, how == TASK_ITEM_LIST_DELETED ? f->a->journal.planned : s->size);
     enc_raw(&e, s->path.p, s->path.n);
     return feed_frame(f, TASK_ITEM, e.p, e.n);
+}
+
+static int announce_deleted(struct feeder *f, const struct split_record *s)
+{
+    if (f->a->spec->each == EACH_FILE)
+        return announce_item(f, s, TASK_ITEM_DELETED);
+    if (!f->a->spec->skip_bad || !compression_of(s->path))
+        return announce_item(f, s, TASK_ITEM_LIST_DELETED);
+    f->changed = true;
+    return errmsg_set(&f->msg, -ERR_FAILED,
+                      "input changed: %.*s was deleted, and skip-bad cannot count its lines",
+                      (int)s->path.n, (const char *)s->path.p);
 }
 
 static int feed_segment(struct feeder *f, uint32_t i)
@@ -382,7 +394,7 @@ static int feed_segment(struct feeder *f, uint32_t i)
     f->container = false;
     const bool small = read_small(f, s);
     if ((!small || !f->attr.nlink) && is_deleted_item(f, s))
-        return f->a->spec->incremental ? 0 : announce_item(f, s, TASK_ITEM_DELETED);
+        return f->a->spec->incremental ? 0 : announce_deleted(f, s);
     int rc = small ? feed_file(f, NULL, i) : feed_opened(f, i);
     if (rc < 0 && is_deleted_item(f, s)) /* The next attempt goes on without it. */
         f->changed = false;

@@ -222,6 +222,7 @@ int attempt_load_journal(struct attempt *a)
     const int others = rc < 0 ? rc : count_other_nodes(a, &t.rec);
     if (others < 0)
         return others;
+    a->journal.planned = t.rec.items;
     a->journal.earlier = journal_create();
     a->journal.stored = g_hash_table_new(bytes_key_hash, bytes_key_equal);
     return write_files(a, saved, (uint32_t)others);

@@ -15,6 +15,7 @@
 
 #define ARGUMENT_MAX (KIB(128) - 1) /* of Linux */
 #define SHOWN_MAX    200            /* bytes of a line in a message */
+#define DELETED "input changed: the file was deleted"
 #define UTF8_BOM     "\357\273\277"
 
 struct items {
@@ -28,6 +29,8 @@ struct items {
     struct item_key file_key, next_key;
     struct item_journal journal;
     uint64_t deferred; /* items */
+    /* The lines of deleted lists are those that the plan has counted, and that have not come. */
+    uint64_t planned, arrived;
     bool fetch_due;    /* the input is at the segment of `next` */
     int empty;         /* the standard input of commands; -1 before the first run */
     sigset_t timeout;
@@ -189,7 +192,7 @@ static int run_once(struct items *x, const struct item *item)
 static int check_item(struct task *t, const struct item *item)
 {
     if (item->file && !item->file->path)
-        return errmsg_set(&t->msg, -ERR_FAILED, "input changed: the file was deleted");
+        return errmsg_set(&t->msg, -ERR_FAILED, DELETED);
     if (item->file && item->file->size > t->spec->disk)
         return errmsg_set(&t->msg, -ERR_FAILED, "the input exceeds %" PRIu64 " MiB%s",
                           t->spec->disk >> 20, task_limit(SIGXFSZ));
@@ -380,6 +383,10 @@ int items_take_announcement(struct items *x, size_t n)
     struct item_file absent = {0};
     const struct item item = {(const char *)d.p, &absent, .offset = PLACE_UNKNOWN,
                               .key = x->next_key};
+    if (how == TASK_ITEM_LIST_DELETED) {
+        x->planned = size;
+        x->arrived++;
+    }
     *x->bytes_in += how == TASK_ITEM_SAVED ? size : 0;
     rc = run_fetched(x);
     return rc < 0 ? rc : run_item(x, &item);
@@ -438,13 +445,24 @@ static int take_lines(struct items *x)
 
 int items_take_segment(struct items *x)
 {
-    return x->t->spec->each == EACH_FILE ? take_file(x) : take_lines(x);
+    if (x->t->spec->each == EACH_FILE)
+        return take_file(x);
+    const uint64_t before = x->t->records_in;
+    const bool planned_as_one = x->in->compression != COMPRESSION_NONE;
+    int rc = take_lines(x);
+    x->arrived += planned_as_one ? 1 : x->t->records_in - before;
+    return rc;
 }
 
 int items_end(struct items *x, int rc)
 {
     if (rc == 0)
         rc = run_fetched(x);
+    if (rc == 0 && x->planned > x->arrived) {
+        const unsigned lost = (unsigned)MIN(x->planned - x->arrived, SPEC_SKIP_MAX);
+        x->t->records_in += lost;
+        rc = skip_more(x->t, lost, DELETED);
+    }
     const bool defers = rc == 0 && x->deferred;
     item_journal_send(&x->journal, defers);
     if (!defers)

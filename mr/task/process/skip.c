@@ -39,6 +39,16 @@ static void append_record(GString *s, const struct record *r, char sep)
     }
 }
 
+int skip_more(struct task *t, unsigned n, const char *why)
+{
+    t->skipped += n;
+    if (t->skipped <= t->spec->skip_bad)
+        return 0;
+    t->fatal = true;
+    return errmsg_set(&t->msg, -ERR_FAILED, "more than %u bad records, at %s (%s)",
+                      t->spec->skip_bad, t->skipped_at ? t->skipped_at->str : "", why);
+}
+
 static int report(struct task *t, const struct record *r, unsigned n, const char *place,
                   const char *why)
 {
@@ -53,12 +63,7 @@ static int report(struct task *t, const struct record *r, unsigned n, const char
         t->skipped_at = g_string_new(NULL);
     if (t->skipped_at->len < NAMED_BYTES)
         g_string_append_printf(t->skipped_at, "%s%s", t->skipped ? ", " : "", place);
-    t->skipped += n;
-    if (t->skipped <= t->spec->skip_bad)
-        return 0;
-    t->fatal = true;
-    return errmsg_set(&t->msg, -ERR_FAILED, "more than %u bad records, at %s (%s)",
-                      t->spec->skip_bad, t->skipped_at->str, why);
+    return skip_more(t, n, why);
 }
 
 int skip_records(struct task *t, const struct record *r, unsigned n, uint64_t at, const char *why)

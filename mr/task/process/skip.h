@@ -23,6 +23,8 @@ NODISCARD int skip_records(struct task *t, const struct record *r, unsigned n, u
 /* The same for an item of `each`. offset: in its file, or PLACE_UNKNOWN. */
 NODISCARD int skip_item(struct task *t, const char *path, uint64_t offset, const char *why,
                         struct bytes detail);
+/* Counts n further ones at the places that were noted already. */
+NODISCARD int skip_more(struct task *t, unsigned n, const char *why);
 
 /* As command_run_from, for the only file in in/, which is one record. */
 NODISCARD int skip_run_on_file(const struct in_files *files, int empty, char **env,
