@@ -12,6 +12,10 @@
 
 #define JOURNAL_BYTES_MAX MIB(64) /* of one attempt; further items are not recorded */
 
+/* The part_version of an entry in a *checkpoint*, which an attempt stores while it runs (level 10). Its part is
+ * unpublished, may have grown since, and may lack the end of its compressed stream. */
+#define JOURNAL_PART_OPEN UINT64_MAX
+
 /* Digests of the input's path, and of the line or the version of the file. Equal lines of a file share a key. */
 struct item_key {
     uint8_t path[12], contents[12];

@@ -9,7 +9,7 @@ uint32_t journal_first_generation(const struct task_record *t)
     return t->winner ? generation_of_attempt(first) : generation_of_restart(first - 1);
 }
 
-/* An attempt that could not record its end may have removed its files. */
+/* An attempt that could not record its end may have removed its files, unless it has stored a checkpoint. */
 static bool is_final(const struct task_record *t, uint32_t generation)
 {
     for (const struct attempt_record *a = t->attempts; a < t->attempts + t->n_attempts; a++)
@@ -42,8 +42,11 @@ int journal_rows_load(struct state *s, struct arena *a, struct bytes name, uint6
         enc_raw(&joined, rows[i].value.p, rows[i].value.n);
         if (i + 1 < n && generation_of_row(&rows[i + 1]) == generation)
             continue;
-        if (is_final(t, generation))
-            journal_add_encoded(to, arena_copy(a, enc_view(&joined)));
+        const bool final = is_final(t, generation);
+        struct dec d = dec_of(arena_copy(a, enc_view(&joined)));
+        for (struct journal_entry x; dec_journal_entry(&d, &x);)
+            if (final || (!t->winner && x.part_version == JOURNAL_PART_OPEN))
+                journal_add(to, &x);
         enc_reset(&joined);
     }
     return rc;

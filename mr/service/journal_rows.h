@@ -2,7 +2,8 @@
 /*
  * journal_rows.h - the journals of a task's items (mr/base/journal.h), as rows of the cluster.
  *
- * Each attempt stores one before it reports its end. When the coordinator restarts a task, it stores one with the
+ * Each attempt stores one before it reports its end, behind its checkpoints.
+ * When the coordinator restarts a task, it stores one with the
  * entries that the task inherits. Their *generations* give the order. Entries name inodes, so they must not be in
  * files that the job's user could write. The output itself is in the work directory.
  */

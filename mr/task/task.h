@@ -30,6 +30,7 @@ struct task {
     bool local;          /* no other machine reads the map output */
     bool sample;         /* the output is only to show what keys there are */
     bool candidates, ranks; /* the two steps of @top (mr/service/ranking.h) */
+    uint64_t header_bytes; /* that task_write_header has written */
     uint64_t told_ms;    /* when progress was last reported */
     uint64_t records_in, records_out;
     /* Where records come from: the path of a file, and where in it the text begins that we get. */

@@ -72,6 +72,9 @@ enum task_frame {
     /* A piece of: u8 whether items are deferred, u64 the bytes that items have printed at the end of fd 1, and the
      * journal, whose offsets refer to those bytes. It comes before DONE or FAILED, and an empty piece ends it. */
     TASK_JOURNAL = 'j',
+    /* A piece of: u64 the bytes on fd 1 that precede what items have printed, and the entries since the last checkpoint.
+     * Their output has been sent. An empty piece ends it. TASK_JOURNAL repeats all entries, in the same order. */
+    TASK_CHECKPOINT = 'v',
     TASK_DONE = 'k',     /* u64 digest of the map output */
     TASK_MISSING = 'm',  /* a path that the failed command names and this machine lacks */
     /* i32 exit code of the command (-1: none), i32 signal (0: none), u8 fatal, text */

@@ -14,6 +14,7 @@
 #include <stdio.h>
 
 #define LISTS_PER_SCAN 1000
+#define ROWS_PER_TXN   32
 
 struct cleanup {
     struct volume *v;
@@ -114,12 +115,20 @@ static void remove_rows(struct coord *c, const struct cleanup *t, enum task_kind
         if (txn_run(c->state.client, &scan, c->state.patience_ms, c->state.cancel) < 0)
             return;
         const struct kv_result *page = &scan.reply.reads[0];
-        for (uint32_t i = 0; i < page->n_pairs; i++) {
+        struct txn removal CLEANUP(txn_finish) = {0};
+        for (uint32_t i = 0, n = 0; i < page->n_pairs; i++) {
             uint32_t task, number;
             key_extra_of(page->pairs[i].key, &task, &number);
-            if (is_obsolete(t, kind, task, number) &&
-                state_delete(&c->state, page->pairs[i].key) < 0)
+            if (is_obsolete(t, kind, task, number)) {
+                txn_delete(&removal, page->pairs[i].key);
+                n++;
+            }
+            if (!n || (n < ROWS_PER_TXN && i + 1 < page->n_pairs))
+                continue;
+            if (txn_run(c->state.client, &removal, c->state.patience_ms, c->state.cancel) < 0)
                 return;
+            txn_reset(&removal);
+            n = 0;
         }
         if (!page->more || !page->n_pairs)
             return;

@@ -400,7 +400,7 @@ static void attempt_do_task(struct attempt *a)
         service_log(a->s, LOG_INFO, "attempt failed job=%s task=%s attempt=%u reason=\"%s\"",
                     a->job, a->name, a->number, a->msg.text);
     /* A win that may have been recorded must keep its files; the end of the job removes them. */
-    attempt_clean_up(a, (rc == 0 || a->journal.saved) && reported != REPORT_VOID);
+    attempt_clean_up(a, a->journal.saved || (rc == 0 && reported != REPORT_VOID));
     attempt_forget_task(a);
 }
 

@@ -18,7 +18,11 @@ struct attempt_journal {
     bool complete;           /* All of that has come, and all output so far is stored. */
     uint64_t planned;        /* task_record.items */
     uint64_t output_bytes;   /* before compression */
-    bool saved;              /* The next attempt needs its files, even if it has failed. */
+    bool saved;              /* Later attempts may need its files, however it ends. */
+    uint64_t first_id;       /* New items are numbered from this on, in the order of the task's entries. */
+    uint64_t checkpointed;   /* of these entries */
+    uint64_t checkpoint_bytes;
+    uint32_t rows;           /* stored so far */
 };
 
 struct attempt {
@@ -164,6 +168,9 @@ NODISCARD int attempt_load_journal(struct attempt *a);
 void attempt_forget_journal(struct attempt *a);
 /* journal_store.c. rc is the outcome of the attempt so far; returns the final one. */
 NODISCARD int attempt_store_journal(struct attempt *a, int rc);
+/* Stores a TASK_CHECKPOINT. `o` must have all that the task has printed before it. */
+struct output;
+NODISCARD int attempt_store_checkpoint(struct attempt *a, struct bytes checkpoint, struct output *o);
 
 /* store_skipped.c. Stores a->skipped; must precede the report that the attempt has won. */
 NODISCARD int attempt_store_skipped(struct attempt *a);
@@ -250,6 +257,7 @@ struct output {
     size_t n;
     uint64_t off, lines;
     uint64_t added; /* bytes, before compression */
+    uint64_t synced; /* of these */
     struct format_scan scan; /* where it is among them */
     int error;               /* negative errno, sticky; -EFBIG: it exceeds `disk` */
 };
@@ -260,6 +268,8 @@ static inline bool output_is_counted_by_task(const struct attempt *a)
 {
     return spec_joins_columns(a->spec) || attempt_writes_candidates(a);
 }
+/* Makes what was added so far durable. 0 or a negative errno. */
+NODISCARD int output_sync(struct output *o);
 /* Makes it durable. 0 or a negative errno; closes in any case. */
 NODISCARD int output_close(struct output *o);
 

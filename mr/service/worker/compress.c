@@ -48,7 +48,7 @@ static void add_zst(struct compressor *k, const uint8_t *p, size_t n, ZSTD_EndDi
         left = ZSTD_compressStream2(k->zst, &out, &in, end);
         ASSERT(!ZSTD_isError(left));
         k->put(k->ctx, k->out, out.pos);
-    } while (in.pos < in.size || (end == ZSTD_e_end && left));
+    } while (in.pos < in.size || (end != ZSTD_e_continue && left));
 }
 
 static void add_gz(struct compressor *k, const uint8_t *p, size_t n, bool end)
@@ -73,6 +73,17 @@ void compressor_write(struct compressor *k, const uint8_t *p, size_t n)
         add_zst(k, p, n, ZSTD_e_continue);
     else
         add_gz(k, p, n, false);
+}
+
+void compressor_flush(struct compressor *k)
+{
+    if (k->zst) {
+        add_zst(k, NULL, 0, ZSTD_e_flush);
+        return;
+    }
+    k->gz->flush = SYNC_FLUSH;
+    add_gz(k, NULL, 0, false);
+    k->gz->flush = NO_FLUSH;
 }
 
 void compressor_close(struct compressor *k)

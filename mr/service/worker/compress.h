@@ -15,6 +15,8 @@ struct compressor;
 struct compressor *compressor_create(enum compression how,
                                      void (*put)(void *ctx, const uint8_t *p, size_t n), void *ctx);
 void compressor_write(struct compressor *k, const uint8_t *p, size_t n);
+/* Passes on enough to read back all that was written. */
+void compressor_flush(struct compressor *k);
 /* Flushes the stream and frees the compressor. */
 void compressor_close(struct compressor *k);
 

@@ -110,7 +110,7 @@ static int read_excerpt(struct loader *l, struct excerpt *e, struct volume_file 
     }
     /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): g_autofree frees it */
     expander_destroy(expander);
-    e->intact = l->position >= e->to && (!how || ended > 0);
+    e->intact = l->position >= e->to && (!how || ended > 0 || e->part_version == JOURNAL_PART_OPEN);
     return (int)MIN(n, 0);
 }
 
@@ -122,7 +122,7 @@ static int copy_excerpt(struct loader *l, struct excerpt *e)
     e->copied = true;
     e->local = l->written;
     int no = attempt_has_space(l->a, e->to - e->from) ? exists(l->a, e->part, &attr) : 0;
-    if (no <= 0 || attr.data_version != e->part_version)
+    if (no <= 0 || (attr.data_version != e->part_version && e->part_version != JOURNAL_PART_OPEN))
         return MIN(no, 0);
     no = volume_file_open(l->a->door->volume, e->part, O_RDONLY, &l->a->who.owner, &part);
     if (no < 0)
@@ -222,6 +222,7 @@ int attempt_load_journal(struct attempt *a)
     const int others = rc < 0 ? rc : count_other_nodes(a, &t.rec);
     if (others < 0)
         return others;
+    a->journal.first_id = (uint64_t)g_random_int() << 32 | g_random_int();
     a->journal.planned = t.rec.items;
     a->journal.earlier = journal_create();
     a->journal.stored = g_hash_table_new(bytes_key_hash, bytes_key_equal);

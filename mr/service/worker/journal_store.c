@@ -9,6 +9,8 @@
 #include "mr/failing_nodes.h"
 #include "mr/resume.h"
 
+#define STORED_MAX (8 * JOURNAL_BYTES_MAX) /* of the journal, and of all checkpoints */
+
 struct recorder {
     struct attempt *a;
     uint64_t printed; /* by all items; a header row may precede that in the output */
@@ -68,10 +70,16 @@ static void list_nodes(struct attempt *a, const struct journal_entry *before, en
         enc_u32(nodes, a->s->o.node);
 }
 
-static void record(struct recorder *r, struct journal_entry x)
+/* So the final entry of an item replaces that of its checkpoint. */
+static uint64_t id_at(const struct attempt *a, uint64_t position)
+{
+    return (a->journal.first_id + 2 * position) | 1;
+}
+
+static void record(struct recorder *r, struct journal_entry x, uint64_t position)
 {
     struct enc files CLEANUP(enc_finish) = {0}, nodes CLEANUP(enc_finish) = {0};
-    const struct journal_entry first = {.id = (uint64_t)g_random_int() << 32 | g_random_int() | 1,
+    const struct journal_entry first = {.id = id_at(r->a, position),
                                         .state = ITEM_FAILED};
     const struct journal_entry *before = journal_find(r->a->journal.earlier, x.id);
     if (!before)
@@ -104,7 +112,7 @@ static int put_rows(struct attempt *a, struct bytes all)
     for (size_t at = 0; at < all.n && rc == 0; at += JOURNAL_ROW_BYTES) {
         const struct bytes key =
             key_journal(&a->arena, a->state.shards, attempt_job(a), a->epoch, a->task,
-                        generation_of_attempt(a->number), (uint32_t)(at / JOURNAL_ROW_BYTES));
+                        generation_of_attempt(a->number), a->journal.rows++);
         rc = state_put_once(&a->state, attempt_job(a), &a->rec, key,
                             bytes_of(all.p + at, MIN(all.n - at, JOURNAL_ROW_BYTES)));
     }
@@ -119,14 +127,15 @@ static int store(struct attempt *a, struct dec report, bool wins)
     int rc = wins ? 0 : attempt_extra(a);
     if (rc == 0 && r.printed && a->end.out_ino)
         rc = find_part_version(&r);
-    while (rc == 0 && dec_journal_entry(&report, &x)) {
-        record(&r, x);
-        if (r.entries.n > 8 * JOURNAL_BYTES_MAX || adopted->len > EXTRA_MAX)
+    for (uint64_t i = 0; rc == 0 && dec_journal_entry(&report, &x); i++) {
+        record(&r, x, i);
+        if (r.entries.n > STORED_MAX || adopted->len > EXTRA_MAX)
             rc = attempt_failed(a, -ERR_TOO_BIG, "the task has reported too many items");
     }
     if (rc == 0 && wins)
         rc = attempt_extra_adopt(a, (const struct journal_file *)(void *)adopted->data,
                                  adopted->len);
+    a->journal.saved |= rc == 0 && !wins;
     if (rc == 0 && (!wins || spec_is_resumable(a->spec)))
         rc = put_rows(a, enc_view(&r.entries));
     enc_finish(&r.entries);
@@ -144,10 +153,45 @@ int attempt_store_journal(struct attempt *a, int rc)
     if (defers) /* Nothing has failed, unless storing does. */
         a->end.state = ATTEMPT_RUNNING;
     const int stored = store(a, report, rc == 0);
-    a->journal.saved = stored == 0;
     if (defers && stored == 0)
         a->end.state = ATTEMPT_DEFERRED;
     else if (defers)
         a->end.text = BYTES_NONE;
     return rc < 0 ? rc : stored;
+}
+
+/* --- checkpoints ------------------------------------------------------------------------------ */
+
+/* Items that the attempt has taken over are saved already. */
+static void record_if_new(struct recorder *r, struct journal_entry x, uint64_t position)
+{
+    struct enc files CLEANUP(enc_finish) = {0};
+    const struct journal_entry *before = journal_find(r->a->journal.earlier, x.id);
+    if (x.state != ITEM_DONE || (before && before->state == ITEM_DONE) ||
+        !find_files(r->a, x.files, &files) || !find_printed(r, &x))
+        return;
+    x.id = before ? before->id : id_at(r->a, position);
+    x.files = enc_view(&files);
+    x.failed_on = BYTES_NONE;
+    enc_journal_entry(&r->entries, &x);
+}
+
+int attempt_store_checkpoint(struct attempt *a, struct bytes checkpoint, struct output *o)
+{
+    if (!a->journal.earlier || !spec_is_resumable(a->spec))
+        return 0;
+    struct dec d = dec_of(checkpoint);
+    const uint64_t header = dec_u64(&d);
+    struct recorder r = {a, o->added - MIN(header, o->added), JOURNAL_PART_OPEN};
+    a->journal.output_bytes = o->added;
+    for (struct journal_entry x; dec_journal_entry(&d, &x);)
+        record_if_new(&r, x, a->journal.checkpointed++);
+    a->journal.checkpoint_bytes += r.entries.n;
+    const bool stores = r.entries.n && a->journal.checkpoint_bytes <= STORED_MAX &&
+                        client_level(a->door->client) >= LEVEL_10 && output_sync(o) == 0;
+    a->journal.saved |= stores;
+    int rc = stores ? put_rows(a, enc_view(&r.entries)) : 0;
+    enc_finish(&r.entries);
+    attempt_touch(a); /* Waiting for the cluster must not time out an item. */
+    return rc;
 }

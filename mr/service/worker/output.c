@@ -71,6 +71,19 @@ void output_add(struct output *o, const uint8_t *p, size_t n)
         store(o, p, n);
 }
 
+int output_sync(struct output *o)
+{
+    if (o->synced == o->added)
+        return o->error;
+    o->synced = o->added;
+    if (o->compressor)
+        compressor_flush(o->compressor);
+    write_out(o);
+    if (!o->error)
+        o->error = volume_fsync(o->file);
+    return o->error;
+}
+
 int output_close(struct output *o)
 {
     if (!o->file)

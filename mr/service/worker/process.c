@@ -45,6 +45,7 @@ struct process {
     GByteArray *frames;          /* unfinished frame of fd 3 */
     struct enc header;           /* TASK_HEADER's row */
     struct enc columns;          /* of TASK_COLUMNS */
+    struct enc checkpoint;       /* of TASK_CHECKPOINT */
     struct output out;
     bool has_output;
     struct stderr_log log;
@@ -211,6 +212,19 @@ static void take_failure(struct process *p, struct bytes b)
     errmsg_set(&a->msg, -ERR_FAILED, "%.*s", (int)MIN(d.n, 500), (const char *)d.p);
 }
 
+static void process_drain_rest(struct process *p, int which);
+
+static void take_checkpoint(struct process *p, struct bytes piece)
+{
+    enc_raw(&p->checkpoint, piece.p, piece.n);
+    if (piece.n)
+        return;
+    process_drain_rest(p, OUT);
+    if (!p->batch_error)
+        p->batch_error = attempt_store_checkpoint(p->a, enc_view(&p->checkpoint), &p->out);
+    enc_reset(&p->checkpoint);
+}
+
 static void take_frame(struct process *p, enum task_frame type, struct bytes b)
 {
     struct attempt *a = p->a;
@@ -226,6 +240,8 @@ static void take_frame(struct process *p, enum task_frame type, struct bytes b)
     } else if (type == TASK_JOURNAL && a->journal.report.n < REPORT_MAX) {
         enc_raw(&a->journal.report, b.p, b.n);
         a->journal.complete = !b.n;
+    } else if (type == TASK_CHECKPOINT && p->checkpoint.n < REPORT_MAX) {
+        take_checkpoint(p, b);
     } else if (type == TASK_COUNTER && b.n > 8) {
         attempt_count(a, bytes_of(b.p + 8, b.n - 8), get_le64(b.p), false);
     } else if (type == TASK_DONE && b.n == 8) {
@@ -535,6 +551,7 @@ int attempt_process(struct attempt *a, const struct split_record *splits, uint32
     g_byte_array_unref(p.frames);
     enc_finish(&p.header);
     enc_finish(&p.columns);
+    enc_finish(&p.checkpoint);
     g_free(p.buf);
     return rc;
 }

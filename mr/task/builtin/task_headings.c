@@ -167,6 +167,7 @@ int task_write_header(struct task *t)
     outbuf_init(&out, t->out, row.n + 2);
     out.format = t->spec->records;
     outbuf_record(&out, &(struct record){.key = enc_view(&row)}, t->spec->sep);
+    t->header_bytes = out.n;
     int no = outbuf_flush(&out);
     outbuf_finish(&out);
     return no ? errmsg_set(&t->msg, -ERR_IO, "output: %s", strerror(no)) : 0;

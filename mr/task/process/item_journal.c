@@ -5,9 +5,14 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <unistd.h>
+#include "cluster/base/clock.h"
 #include "cluster/base/fd.h"
 
 #define CHUNK KIB(256)
+/* The time between checkpoints is a fraction of the task's age, within bounds. So a task of tiny items has hardly any. */
+#define CHECKPOINT_FRACTION 16
+#define CHECKPOINT_MIN_MS 1000
+#define CHECKPOINT_MAX_MS 10000
 
 static int read_error(const struct item_journal *j)
 {
@@ -21,6 +26,7 @@ int item_journal_open(struct item_journal *j)
     if (j->earlier_printed < 0)
         return errno == ENOENT ? 0 : read_error(j);
     j->earlier = journal_create();
+    j->opened_ms = j->checkpoint_ms = clock_mono_ms();
     if (!g_file_get_contents(TASK_JOURNAL_FILE, &j->earlier_bytes, &n, NULL))
         return read_error(j);
     (void)unlink(TASK_JOURNAL_FILE);
@@ -149,6 +155,24 @@ int item_journal_add_done(struct item_journal *j, struct journal_entry x,
     if (!j->t->partitions || !j->other_nodes)
         return 0;
     return spool_replay(&o->printed, copy_printed, j, &j->t->msg);
+}
+
+bool item_journal_needs_checkpoint(const struct item_journal *j)
+{
+    const uint64_t now = clock_mono_ms(), interval = (now - j->opened_ms) / CHECKPOINT_FRACTION;
+    return !j->t->partitions && j->entries.n > j->checkpointed &&
+           now - j->checkpoint_ms >= CLAMP(interval, CHECKPOINT_MIN_MS, CHECKPOINT_MAX_MS);
+}
+
+void item_journal_send_checkpoint(struct item_journal *j)
+{
+    uint8_t head[8];
+    put_le64(head, j->t->header_bytes);
+    task_send(TASK_CHECKPOINT, bytes_of(head, sizeof head));
+    task_send_pieces(TASK_CHECKPOINT, bytes_of(j->entries.p + j->checkpointed, j->entries.n - j->checkpointed));
+    task_send(TASK_CHECKPOINT, BYTES_NONE);
+    j->checkpointed = j->entries.n;
+    j->checkpoint_ms = clock_mono_ms();
 }
 
 static int write_output(void *task, struct bytes b)

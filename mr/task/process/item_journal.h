@@ -18,6 +18,8 @@ struct item_journal {
     int earlier_printed;
     struct enc entries;
     uint64_t printed;
+    size_t checkpointed; /* bytes of `entries` */
+    uint64_t opened_ms, checkpoint_ms;
     struct spool
         copy; /* of what items have printed for a reduce, which a failed attempt would lose */
 };
@@ -35,5 +37,9 @@ void item_journal_add(struct item_journal *j, const struct journal_entry *x);
 /* Records a finished item, whose output was just kept. */
 NODISCARD int item_journal_add_done(struct item_journal *j, struct journal_entry x,
                                     const struct item_output *o);
+/* True if it is time to save the latest entries, so that they survive a kill or the loss of the node. */
+bool item_journal_needs_checkpoint(const struct item_journal *j);
+/* The worker must have been given their files. */
+void item_journal_send_checkpoint(struct item_journal *j);
 /* Sends the journal to the worker. deferred: the attempt fails only so that other nodes try some items. */
 void item_journal_send(struct item_journal *j, bool deferred);

@@ -96,20 +96,31 @@ static bool take_timeout(const struct items *x)
     return sigtimedwait(&x->timeout, NULL, &(struct timespec){0}) > 0;
 }
 
+/* It happens while a command runs, so it delays none, and a long item does not hold back those before it. */
+static int checkpoint(struct items *x)
+{
+    if (!item_journal_needs_checkpoint(&x->journal))
+        return 0;
+    const int busy = run_dir_offer_batch(&x->dir);
+    if (!busy)
+        item_journal_send_checkpoint(&x->journal);
+    return MIN(busy, 0);
+}
+
 static int on_start(void *items)
 {
     struct items *x = items;
     int rc = fetch_next(x);
     task_progress(x->t, true);
     (void)take_timeout(x); /* Waiting for input is not the fault of this item. */
-    return rc;
+    return rc < 0 ? rc : checkpoint(x);
 }
 
-static int check_timeout(void *items)
+static int on_poll(void *items)
 {
     struct items *x = items;
     if (!take_timeout(x))
-        return 0;
+        return checkpoint(x);
     return errmsg_set(&x->t->msg, -ERR_FAILED, "no progress for %" PRIu64 " s (timeout)",
                       x->t->spec->timeout_ms / 1000);
 }
@@ -162,7 +173,7 @@ static int run_command(struct items *x, const struct item *item, char *const *ar
                                   .dir = RUN_DIR_WORK,
                                   .take_errors = take_errors,
                                   .on_start = on_start,
-                                  .check = check_timeout};
+                                  .check = on_poll};
     int status;
     int rc = command_run_from(x->empty, t->spec->map.text, env, &limits, &io, &status, &t->msg);
     int ended = item_output_end(&x->output);

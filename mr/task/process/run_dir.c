@@ -185,15 +185,25 @@ int run_dir_keep(struct run_dir *d)
     return walk_files(RUN_DIR_OUT, keep_file, d, &d->t->msg);
 }
 
-int run_dir_send_batch(struct run_dir *d)
+int run_dir_offer_batch(struct run_dir *d)
 {
-    if (d->files < BATCH_FILES && d->bytes < BATCH_BYTES)
+    if (!d->files)
         return 0;
-    while (access(TASK_BATCH_DIR, F_OK) == 0) /* A worker that cannot store it ends the task. */
-        poll(NULL, 0, BATCH_POLL_MS);
+    if (access(TASK_BATCH_DIR, F_OK) == 0)
+        return 1;
     if (rename(TASK_OUT_DIR, TASK_BATCH_DIR) < 0 || mkdir(TASK_OUT_DIR, 0700) < 0)
         return io_error(d, TASK_BATCH_DIR);
     d->files = d->bytes = 0;
     task_send(TASK_BATCH, BYTES_NONE);
     return 0;
+}
+
+int run_dir_send_batch(struct run_dir *d)
+{
+    if (d->files < BATCH_FILES && d->bytes < BATCH_BYTES)
+        return 0;
+    int rc;
+    while ((rc = run_dir_offer_batch(d)) > 0) /* A worker that cannot store it ends the task. */
+        poll(NULL, 0, BATCH_POLL_MS);
+    return rc;
 }

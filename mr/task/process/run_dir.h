@@ -44,3 +44,5 @@ NODISCARD int run_dir_check(const struct run_dir *d);
 NODISCARD int run_dir_keep(struct run_dir *d);
 /* If enough files are kept, gives them to the worker, once that has stored the previous batch. */
 NODISCARD int run_dir_send_batch(struct run_dir *d);
+/* The same for any number of files, and without waiting. 1: the worker is still busy. */
+NODISCARD int run_dir_offer_batch(struct run_dir *d);
