@@ -566,6 +566,10 @@ static int expand_all(struct walk *w, const struct glob_request *q, uint64_t *re
         rc = expand(w, q->patterns->pdata[i], &root);
         if (rc < 0)
             return rc;
+        if (q->all_empty) {
+            *ret_empty += !w->matched;
+            continue;
+        }
         if (!w->matched && (!q->some_empty || ++*ret_empty == q->patterns->len))
             return matches_none(w);
         if (unread && g_hash_table_contains(w->seen, unread))
@@ -591,10 +595,15 @@ static gboolean is_same_file(gconstpointer a, gconstpointer b)
     return x->ino == y->ino && x->snapshot == y->snapshot;
 }
 
+GHashTable *glob_file_set_create(void)
+{
+    return g_hash_table_new(hash_file, is_same_file);
+}
+
 /* The names of files with contents, beyond the first of each. */
 static uint64_t count_repeated(const GArray *files)
 {
-    g_autoptr(GHashTable) found = g_hash_table_new(hash_file, is_same_file);
+    g_autoptr(GHashTable) found = glob_file_set_create();
     uint64_t n = 0;
     for (guint i = 0; i < files->len; i++) {
         struct glob_file *f = &g_array_index(files, struct glob_file, i);

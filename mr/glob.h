@@ -40,6 +40,7 @@ enum glob_skip {
     GLOB_SKIP_EMPTY,     /* a file without contents; it is listed, but gets no task */
     GLOB_REPEATED,       /* not left out: a further name of a file */
     GLOB_OWN_OUTPUT,     /* not left out: a file in `output` */
+    GLOB_DELETED,        /* not found, but added by a resume (mr/finished_files.h) */
     GLOB_SKIPS
 };
 
@@ -53,6 +54,7 @@ struct glob_request {
     const char *output; /* of the job; or NULL */
     fs_ino job_dir;     /* or 0 */
     bool skips_own;     /* these two directories are left out, and not counted */
+    bool all_empty;     /* no pattern needs to match a file */
 };
 
 /* A live directory that was listed, or a path that was looked up; for input_listing.h. */
@@ -76,6 +78,8 @@ struct glob_listing {
  * time_ms. Other errors are the volume's. */
 NODISCARD int glob_list(const struct glob_request *q, struct glob_listing *ret, struct errmsg *msg);
 void glob_listing_finish(struct glob_listing *l);
-/* The same for the files alone. *ret: of struct glob_file, paths in the arena. */
+/* The same as glob_list for the files alone. *ret: of struct glob_file, paths in the arena. */
 NODISCARD int glob_inputs(const struct glob_request *q, struct arena *a, GArray *ret,
                           struct errmsg *msg);
+/* A set of borrowed struct glob_file, in which all names of a file are equal. */
+GHashTable *glob_file_set_create(void);

@@ -48,7 +48,9 @@ void resume_advise(const struct state *st, struct arena *a, struct bytes name, s
         "%.*sTo go on without repeating the finished items, run at the top of the mount: "
         "echo resume >%s\n%s",
         (int)j->error.n, (const char *)j->error.p, ctl,
-        limit ? arena_printf(a, "To raise " RESUME_LIMITS " as well: echo 'resume %s' >%s\n", limit, ctl) : ""));
+        limit ? arena_printf(a, "To raise " RESUME_LIMITS " as well: echo 'resume %s' >%s\n", limit,
+                             ctl)
+              : ""));
 }
 
 /* --- the job's own result --------------------------------------------------------------------- */

@@ -23,6 +23,8 @@ bool resume_has_work(const struct state *st, const struct job_record *j);
 void resume_advise(const struct state *st, struct arena *a, struct bytes name,
                    struct job_record *j);
 
+#define RESUME_INCOMPLETE "its saved work is incomplete (submit the job again)"
+
 #define READ_OUTPUT_PREFIX "raftfs\twarning-output "
 /* The job's counter that says that its input has included an earlier result at `output`; or NULL. */
 struct counter *resume_read_output(const struct job_record *j);

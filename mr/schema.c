@@ -553,6 +553,12 @@ struct bytes key_journal(struct arena *a, uint16_t shards, struct bytes name, ui
     return piece_key(a, run_key(a, shards, 's', name, epoch, 'I', task, 14), generation, n);
 }
 
+struct bytes key_carried(struct arena *a, uint16_t shards, struct bytes name, uint64_t epoch,
+                         uint32_t try, uint32_t n)
+{
+    return piece_key(a, run_key(a, shards, 's', name, epoch, 'K', 0, 14), try, n);
+}
+
 struct bytes key_own_output(struct arena *a, uint16_t shards, struct bytes name, uint64_t epoch)
 {
     return run_key(a, shards, 's', name, epoch, 'd', 0, 14);

@@ -27,7 +27,10 @@
  *                                  files that an attempt has left in $MR_OUT, as splits (level 5):
  *                                  their names there, and their inodes in the work directory
  *     's' name 0 epoch(be64) 'I' task(be32) generation(be32) n(be32)
- *                                  a piece of a journal of items (level 9, mr/service/journal_rows.h)
+ *                                  a piece of a journal of items (level 9, mr/journal_rows.h)
+ *     's' name 0 epoch(be64) 'K' 0(be32) try(be32) n(be32)
+ *                                  a piece of the items that a resume carries over (level 10,
+ *                                  mr/service/coord/carry_over.h)
  *     's' name 0 epoch(be64) 'd' 0(be32)       two u64: the job's results at `output` (level 9, mr/resume.h)
  *     't' name 0 epoch(be64) kind task(be32)   task_record;  kind is 'm' or 'r'
  *
@@ -168,6 +171,14 @@ struct task_record {
     uint64_t items; /* of `each`, as planned; level 8, and stored only if it is not 0 */
 };
 
+/* The winner, or else the first attempt since the last restart, even if it has not begun. Earlier ones are superseded. */
+static inline uint32_t task_first_current(const struct task_record *t)
+{
+    if (t->winner)
+        return t->winner;
+    return t->n_attempts ? t->attempts[0].number : t->started + 1;
+}
+
 struct split_record { /* a piece of a file, pinned */
     struct bytes path;
     uint64_t ino, data_version, size, start, end;
@@ -268,6 +279,8 @@ void key_extra_range(struct arena *a, uint16_t shards, struct bytes name, uint64
                      enum task_kind kind, struct bytes *ret_lo, struct bytes *ret_hi);
 struct bytes key_journal(struct arena *a, uint16_t shards, struct bytes name, uint64_t epoch,
                          uint32_t task, uint32_t generation, uint32_t n);
+struct bytes key_carried(struct arena *a, uint16_t shards, struct bytes name, uint64_t epoch,
+                         uint32_t try, uint32_t n);
 struct bytes key_own_output(struct arena *a, uint16_t shards, struct bytes name, uint64_t epoch);
 /* The task and the attempt in a key_extra, or the task and the generation in a key_journal. */
 void key_extra_of(struct bytes key, uint32_t *ret_task, uint32_t *ret_attempt);

@@ -7,10 +7,13 @@
 
 #include <errno.h>
 #include "cluster/base/level.h"
-#include "mr/resume.h"
+#include "mr/finished_files.h"
+#include "mr/glob.h"
 #include "mr/side_inputs.h"
 #include "mr/stage.h"
 #include "mr/work_dir.h"
+
+#define LIST_MS 600000
 
 static int check_state(struct submit *s, const struct job_record *j, const struct spec *spec)
 {
@@ -117,6 +120,19 @@ static int check_output(struct submit *s, const struct job_record *j, const stru
     return rc < 0 ? rc : check_privacy(s, j, &to);
 }
 
+/* A coordinator of level 9 would drop the results of deleted inputs. */
+static int check_deleted(struct submit *s, const struct job_record *j, const struct spec *spec)
+{
+    if (!spec_keeps_results(spec) || !j->started_ns || client_level(s->st.client) >= LEVEL_10)
+        return 0;
+    g_autoptr(GArray) files = g_array_new(FALSE, FALSE, sizeof(struct glob_file));
+    g_autoptr(GArray) deleted = g_array_new(FALSE, FALSE, sizeof(struct finished_file));
+    const struct glob_request q = {s->o->v, s->who, spec->inputs, LIST_MS, .all_empty = true};
+    const struct batch_run run = {&s->st, &s->arena, s->name, j->epoch};
+    int rc = glob_inputs(&q, &s->arena, files, &s->msg);
+    return rc < 0 ? rc : finished_files_deleted(&run, files, NULL, deleted, &s->msg);
+}
+
 static int check_job(struct submit *s, const struct job_record *j)
 {
     struct spec *spec CLEANUP(spec_destroy) = NULL;
@@ -129,6 +145,8 @@ static int check_job(struct submit *s, const struct job_record *j)
         rc = check_side_inputs(s, j, spec);
     if (rc == 0)
         rc = check_mounted_files(s, j, spec);
+    if (rc == 0)
+        rc = check_deleted(s, j, spec);
     return rc == 0 && spec->output && job_ended(j->state) ? check_output(s, j, spec) : rc;
 }
 

@@ -7,6 +7,7 @@
 #include "mr/base/escape.h"
 #include "mr/base/remarks.h"
 #include "mr/failing_nodes.h"
+#include "mr/finished_files.h"
 #include "mr/stage.h"
 
 static void time_line(GString *s, const char *key, uint64_t ns)
@@ -238,6 +239,9 @@ void text_status(GString *s, struct bytes name, const struct job_record *j,
     if (repeated)
         g_string_append_printf(s, "repeated  %" PRIu64 " (files read again under another name)\n",
                                repeated);
+    const uint64_t deleted = counter_of(j, DELETED_COUNTER);
+    if (deleted)
+        g_string_append_printf(s, "deleted   %" PRIu64 " (input files whose results are kept)\n", deleted);
     text_updates(s, j);
     bool kept = j->ended_ns && !job_ended(j->state);
     if (kept)

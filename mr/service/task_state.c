@@ -24,13 +24,6 @@ struct attempt_record *task_attempt(struct task_record *t, uint32_t number)
     return NULL;
 }
 
-uint32_t task_first_current(const struct task_record *t)
-{
-    if (t->winner)
-        return t->winner;
-    return t->n_attempts ? t->attempts[0].number : t->started + 1;
-}
-
 unsigned task_deferrals(const struct task_record *t, uint32_t node)
 {
     unsigned n = 0;

@@ -27,8 +27,6 @@ static inline bool task_waiting(struct task_record *t)
     return !t->winner && !task_running(t);
 }
 
-/* The winner, or else the first attempt since the last restart, even if it has not begun. Earlier ones are superseded. */
-uint32_t task_first_current(const struct task_record *t);
 /* The number of attempts that have deferred items on this node; node 0: on any. */
 unsigned task_deferrals(const struct task_record *t, uint32_t node);
 

@@ -464,6 +464,7 @@ char *spec_rewrite_key(GString *text, const char *name, const char *value)
     char *why = NULL;
     const struct spec_key *key = spec_find_key(name, &why);
     if (!key || (why = set_value(trial, key, value)))
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): CLEANUP frees it */
         return why;
     struct errmsg msg;
     g_autoptr(GHashTable) seen = g_hash_table_new(g_str_hash, g_str_equal);

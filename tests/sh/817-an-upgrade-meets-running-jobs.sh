@@ -42,6 +42,24 @@ resume_items() {
     fi
 }
 
+# The file a is finished, and b fails one batch and hangs in the other.
+begin_files() {
+    mkdir mnt/files && echo a >mnt/files/a && echo b >mnt/files/b || fail "the files"
+    set -- 'input: /files' 'each: file' 'mode: local'
+    submit failed "$@" "map: tee \$2 <\$1; grep -q a \$1 || [ -e $T/$release.go ]"
+    submit killed "$@" "map: tee \$2 <\$1; grep -q a \$1 || [ -e $T/$release.go ] || sleep 999"
+    grep -q ^failed mnt/jobs/failed/wait && wait_for 120 grep -q '^maps *2 done 1' mnt/jobs/killed/status &&
+        echo kill >mnt/jobs/killed/ctl && rm mnt/files/a || fail "the batches of files"
+}
+resume_files() {
+    await_level "$release"
+    for batch in failed killed; do
+        wait_for 120 sh -c "echo resume tries: 9 >mnt/jobs/$batch/ctl" || fail "$(cat mnt/jobs/last-error)"
+        gives $batch 'a b '
+        same "$(cat mnt/jobs/$batch/out/a)" a "the result of the deleted file"
+    done
+}
+
 for release in $(releases_from 6); do
     say "from $release"
     need_release $release
@@ -59,6 +77,7 @@ for release in $(releases_from 6); do
     [ "$its_level" = 7 ] || # 0.4.0 refused it
         submit lines 'input: /lines' "$held cat" then: 'sep: ;' 'where: 2=>5' 'map: @select 1 2' then: 'reduce: @top 1'
     [ "$its_level" -lt 8 ] || begin_items
+    [ "$its_level" -lt 9 ] || begin_files
     wait_for 120 grep -q '^state *running' mnt/jobs/header/status || fail "the job does not start"
     stop
 
@@ -69,5 +88,6 @@ for release in $(releases_from 6); do
     printf 'price,id\n20,2\n' >mnt/new && mv mnt/new mnt/in/a || fail "a new file"
     gives kept '1 2 '
     [ "$its_level" -lt 8 ] || resume_items
+    [ "$its_level" -lt 9 ] || resume_files
     stop
 done

@@ -3,7 +3,7 @@
 #include "mr/service/coord/incremental.h"
 #include "mr/base/escape.h"
 #include "mr/base/remarks.h"
-#include "mr/resume.h"
+#include "mr/finished_files.h"
 #include "mr/stage.h"
 
 #define OWN_MIN 30 /* counters of the group raftfs that each stage may have in any case */
@@ -20,6 +20,7 @@ static const char *const listing_names[GLOB_SKIPS] = {
     [GLOB_SKIP_PATTERN] = SKIPPED_PREFIX "empty-patterns",
     [GLOB_SKIP_EMPTY] = SKIPPED_PREFIX "empty-files",
     [GLOB_REPEATED] = "raftfs\trepeated-files",
+    [GLOB_DELETED] = DELETED_COUNTER,
     [GLOB_OWN_OUTPUT] = OWN_OUTPUT_REMARK,
 };
 

@@ -8,6 +8,7 @@
 #include "mr/service/coord/speculate.h"
 #include "mr/service/coord/incremental.h"
 #include "mr/service/coord/job_snapshot.h"
+#include "mr/service/coord/superseded_files.h"
 #include "mr/service/header_row.h"
 #include "mr/stage.h"
 
@@ -237,6 +238,8 @@ static int job_run_tasks(struct coord *c, struct coord_job *j, bool *ret_again)
     if (doubt)
         return incremental_fail_doubt(c, j, doubt);
     int rc = is_done(j) && incremental_replaces(j) ? incremental_reuse_reduces(c, j) : 0;
+    if (rc == 0 && is_done(j))
+        rc = superseded_files_drop(c, j);
     if (rc == 0 && is_done(j) && spec_is_last_stage(j->spec) &&
         spec_part_has_printed_header(j->spec, true))
         rc = restart_headerless(c, j);

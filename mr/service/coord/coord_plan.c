@@ -333,6 +333,8 @@ int coord_plan(struct coord *c, struct coord_job *j)
     struct plan p = {0};
     struct incremental k = {0};
     const struct search_result *found = NULL;
+    struct search_result with_deleted;
+    struct carry_over carry = {0};
     bool update = incremental_has_result(j);
     /* A job may be killed before or during its first plan. */
     bool replans = update || (j->rec.resumed && j->rec.started_ns);
@@ -358,6 +360,13 @@ int coord_plan(struct coord *c, struct coord_job *j)
         rc = preview_sides(j->spec, found->files, &msg);
     if (rc == 0)
         rc = check_compressed(c, j->spec, found->files, &msg);
+    if (rc == 0 && carry_over_applies(j)) {
+        rc = carry_over_init(&carry, c, j, found->files, &msg);
+        with_deleted = *found;
+        with_deleted.files = carry.files;
+        with_deleted.skipped[GLOB_DELETED] = carry.deleted->len;
+        found = &with_deleted;
+    }
     if (rc == 0) {
         rc = cut_inputs(c, j->spec, found->files, &p);
         if (rc < 0)
@@ -372,7 +381,7 @@ int coord_plan(struct coord *c, struct coord_job *j)
     if (rc == 0 && j->spec->incremental && !replans)
         incremental_first_plan(j, &id.reads, found, &p);
     if (rc == 0)
-        rc = replans ? incremental_update(c, j, &k, &id.reads, &p, found, &msg)
+        rc = replans ? incremental_update(c, j, &k, &id.reads, &p, found, carry.files ? &carry : NULL, &msg)
                      : start_job(c, j, &p, found, k.inputs);
     if (found && j->rec.snapshot &&
         rc != -ERR_FAILED) /* after a timeout, the write may still happen */
@@ -380,5 +389,6 @@ int coord_plan(struct coord *c, struct coord_job *j)
     if (search_error_lasts(rc))
         rc = incremental_fail(c, j, msg.text[0] ? msg.text : err_text(rc));
     plan_finish(&p);
+    carry_over_finish(&carry);
     return MIN(rc, 0);
 }

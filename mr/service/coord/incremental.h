@@ -16,7 +16,7 @@
  */
 #pragma once
 
-#include "mr/service/coord/coord_impl.h"
+#include "mr/service/coord/carry_over.h"
 #include "mr/service/coord/listing_threads.h"
 #include "mr/service/coord/plan.h"
 
@@ -90,10 +90,11 @@ bool incremental_needs_update(struct coord *c, const struct coord_job *j,
                               const struct incremental *k, const struct plan *fresh,
                               const struct search_result *found);
 /* Updates the task records to match the listing and its fresh plan, and makes the job `running` if anything has
- * changed. -ERR_CONFIG with msg. */
+ * changed. carry: NULL unless carry_over_applies. -ERR_CONFIG with msg. */
 NODISCARD int incremental_update(struct coord *c, struct coord_job *j, struct incremental *k,
                                  const struct volume_caller *who, const struct plan *fresh,
-                                 const struct search_result *found, struct errmsg *msg);
+                                 const struct search_result *found, struct carry_over *carry,
+                                 struct errmsg *msg);
 
 /* As coord_fail and coord_fail_task. But if the job has a result, only this update has failed. */
 NODISCARD int incremental_fail(struct coord *c, struct coord_job *j, const char *text);

@@ -8,7 +8,7 @@
 #include "mr/destination.h"
 #include "mr/service/coord/incremental.h"
 #include "mr/service/coord/spares.h"
-#include "mr/service/journal_rows.h"
+#include "mr/journal_rows.h"
 #include "mr/service/task_state.h"
 
 #include <stdio.h>

@@ -87,6 +87,7 @@ struct update {
     struct coord_job *j;
     const struct search_result *found;
     const struct volume_caller *who; /* reads the input */
+    struct carry_over *carry;        /* or NULL */
     struct plan p;
     struct bytes *inputs; /* of the plan's tasks, as they are stored */
     struct state_task *maps, *reduces;
@@ -318,6 +319,15 @@ static int change_reduce(struct update *u, struct batch *b, uint32_t t)
     return added(u, b, plan_put_task(&b->txn, u->c, u->j, &r));
 }
 
+static int carry_items(struct update *u)
+{
+    int rc = 0;
+    for (uint32_t t = 0; t < u->n_maps && rc == 0; t++)
+        if (has_changed(u, t))
+            rc = carry_over_add(u->carry, &u->maps[t].rec, u->splits[t].value);
+    return rc < 0 ? rc : carry_over_store(u->carry);
+}
+
 static int pass_on_items(struct update *u)
 {
     g_autoptr(GArray) heirs = g_array_new(FALSE, FALSE, sizeof(struct heir));
@@ -331,7 +341,8 @@ static int pass_on_items(struct update *u)
         if (has_changed(u, t))
             g_array_append_val(heirs, h);
     }
-    const struct inheritance x = {u->c, u->j, u->found->volume, u->who, u->retries};
+    const struct inheritance x = {u->c,   u->j,       u->found->volume,
+                                  u->who, u->retries, u->carry ? u->carry->items : NULL};
     return inherit_items(&x, (const struct heir *)(void *)heirs->data, heirs->len);
 }
 
@@ -341,6 +352,8 @@ static int change_records(struct update *u)
 {
     struct batch b = {0};
     int rc = plan_begin_records(u->c, u->j);
+    if (rc == 0 && u->carry)
+        rc = carry_items(u);
     if (rc == 0 && u->takes_over)
         rc = pass_on_items(u);
     for (uint32_t t = 0; t < u->tasks && rc == 0; t++)
@@ -482,9 +495,11 @@ bool incremental_needs_update(struct coord *c, const struct coord_job *j,
 
 int incremental_update(struct coord *c, struct coord_job *j, struct incremental *k,
                        const struct volume_caller *who, const struct plan *fresh,
-                       const struct search_result *found, struct errmsg *msg)
+                       const struct search_result *found, struct carry_over *carry,
+                       struct errmsg *msg)
 {
-    struct update u = {.c = c, .j = j, .found = found, .nothing = encode_splits(c, NULL, 0)};
+    struct update u = {
+        .c = c, .j = j, .found = found, .carry = carry, .nothing = encode_splits(c, NULL, 0)};
     struct bytes side = encode_splits(c, found->side, j->spec->files->len);
     uint64_t now = clock_wall_ns(), began = k->began_ns;
     struct bytes inputs = incremental_digest(c, j, fresh, found);
@@ -502,7 +517,7 @@ int incremental_update(struct coord *c, struct coord_job *j, struct incremental 
     if (rc == 0)
         rc = prepare(&u, k, who, fresh, found->files);
     if (rc == -ERR_CORRUPT && j->rec.resumed)
-        rc = errmsg_set(msg, -ERR_CONFIG, "its saved work is incomplete (submit the job again)");
+        rc = errmsg_set(msg, -ERR_CONFIG, RESUME_INCOMPLETE);
     if (rc == -ERR_TOO_BIG)
         errmsg_set(msg, rc, "input: too many map tasks (kill the job and submit it again)");
     if (rc == 0)

@@ -11,6 +11,7 @@
  * tasks run again.
  */
 #include "mr/service/coord/incremental.h"
+#include "mr/service/coord/inherit.h"
 #include "mr/service/map_output.h"
 
 #include <errno.h>
@@ -134,6 +135,12 @@ static int restart_modified(struct coord *c, struct coord_job *j)
             return err_from_errno(-no);
         if (no == 0 && now.size == t[i].rec.out_bytes)
             continue;
+        if (spec_keeps_results(j->spec)) {
+            int rc = inherit_and_restart(c, j, &t[i], NULL);
+            if (rc < 0)
+                return rc;
+            continue;
+        }
         task_restart(&t[i].rec);
         t[i].changed = true;
     }

@@ -4,7 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include "mr/service/coord/coord_plan.h"
-#include "mr/service/journal_rows.h"
+#include "mr/finished_files.h"
 
 #define CHUNK        KIB(256) /* A longer line cannot be an argument. */
 #define OLD_ROWS_MAX 1000
@@ -18,6 +18,13 @@ struct estate {
     struct txn txn;
     size_t txn_rows, txn_bytes;
 };
+
+static void estate_finish(struct estate *e)
+{
+    txn_finish(&e->txn);
+    enc_finish(&e->share);
+    arena_finish(&e->arena);
+}
 
 /* --- finding the items of a task -------------------------------------------------------------- */
 
@@ -161,11 +168,17 @@ int inherit_items(const struct inheritance *x, const struct heir *heirs, size_t 
     struct journal *all CLEANUP(journal_destroy) = journal_create();
     g_autoptr(GHashTable) by_path =
         g_hash_table_new_full(bytes_key_hash, bytes_key_equal, g_free, free_array);
-    struct estate e = {.x = x, .all = all, .by_path = by_path};
+    struct estate e
+        __attribute__((cleanup(estate_finish))) = {.x = x, .all = all, .by_path = by_path};
     int rc = 0;
     for (size_t i = 0; i < n && rc == 0; i++)
         rc = journal_rows_load(&x->c->state, &e.arena, x->j->name, x->j->rec.epoch, heirs[i].old,
                                all);
+    for (guint i = 0; x->carried && i < x->carried->len; i++) {
+        const struct finished_file *f = &g_array_index(x->carried, struct finished_file, i);
+        if (f->entry.id)
+            journal_add(all, &f->entry);
+    }
     if (x->j->spec->each == EACH_LINE)
         index_paths(&e);
     for (size_t i = 0; i < n && rc == 0 && all->entries->len; i++) {
@@ -173,10 +186,31 @@ int inherit_items(const struct inheritance *x, const struct heir *heirs, size_t 
         if (rc == 0)
             rc = store_share(&e, heirs[i].old);
     }
+    return rc < 0 ? rc : flush(&e);
+}
+
+int inherit_and_restart(struct coord *c, const struct coord_job *j, struct state_task *t,
+                        GHashTable *dropped)
+{
+    struct journal *own CLEANUP(journal_destroy) = journal_create();
+    const struct inheritance x = {c, j};
+    struct estate e __attribute__((cleanup(estate_finish))) = {&x};
+    int rc = journal_rows_load_current(&c->state, &e.arena, j->name, j->rec.epoch, &t->rec, own);
+    for (guint i = 0; i < own->entries->len; i++) {
+        struct journal_entry entry = *(const struct journal_entry *)own->entries->pdata[i];
+        struct enc files CLEANUP(enc_finish) = {0};
+        struct journal_file f;
+        for (struct dec d = dec_of(entry.files); dec_journal_file(&d, &f);)
+            if (!dropped || !g_hash_table_contains(dropped, &f.ino))
+                enc_journal_file(&files, &f);
+        entry.files = enc_view(&files);
+        enc_journal_entry(&e.share, &entry);
+    }
     if (rc == 0)
-        rc = flush(&e);
-    txn_finish(&e.txn);
-    enc_finish(&e.share);
-    arena_finish(&e.arena);
-    return rc;
+        rc = store_share(&e, &t->rec);
+    if (rc < 0 || (rc = flush(&e)) < 0)
+        return rc;
+    task_restart(&t->rec);
+    t->changed = true;
+    return 0;
 }

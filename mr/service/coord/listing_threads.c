@@ -5,6 +5,7 @@
 #include "cluster/base/thread.h"
 #include "mr/input_listing.h"
 #include "mr/resume.h"
+#include "mr/service/coord/carry_over.h"
 #include "mr/service/coord/incremental.h"
 #include "mr/service/coord/job_snapshot.h"
 #include "mr/service/compressed_split.h"
@@ -34,7 +35,7 @@ struct search {
     char mark;                    /* that ends them */
     bool detect;                  /* compression, by the contents */
     bool binary;                  /* input_may_be_binary */
-    bool some_empty;              /* as in struct glob_request */
+    bool some_empty, all_empty;   /* as in struct glob_request */
     bool update;                  /* of an incremental job */
     struct bytes before_snapshot; /* the spec's text, if a search in a snapshot may follow */
     bool incomplete;              /* it may have missed inputs */
@@ -66,6 +67,7 @@ static int list_files(struct search *x)
         .patterns = x->patterns,
         .time_ms = SEARCH_MS,
         .some_empty = x->some_empty,
+        .all_empty = x->all_empty,
         .inexact = x->before_snapshot.n > 0,
         .output = x->output,
         .job_dir = x->job_dir,
@@ -220,6 +222,7 @@ static struct search *search_begin(struct coord *c, const struct coord_job *j,
     x->mark = format_mark(&j->spec->format);
     x->update = incremental_has_result(j);
     x->some_empty = incremental_replaces(j);
+    x->all_empty = carry_over_applies(j);
     x->binary = input_may_be_binary(j->spec);
     x->detect = input_is_detected(j->spec);
     x->result.files = g_array_new(FALSE, FALSE, sizeof(struct glob_file));

@@ -59,11 +59,10 @@ void task_error_text(GString *s, struct bytes name, const struct spec *spec,
                                                        : 0.0,
                            a->records_in, a->records_out, a->node);
     if (first && g_strstr_len((const char *)a->text.p, (gssize)first, " s (timeout)"))
-        g_string_append_printf(s,
-                               "remedy:  if it needs longer, write timeout: %" PRIu64
-                               "m or more%s\n",
-                               MAX(6 * spec->timeout_ms / 60000, 1),
-                               spec_is_resumable(spec) ? "" : ", and submit the job again");
+        g_string_append_printf(
+            s, "remedy:  if it needs longer, write timeout: %" PRIu64 "m or more%s\n",
+            MAX(6 * spec->timeout_ms / 60000, 1),
+            spec_is_resumable(spec) ? "" : ", and submit the job again");
     if (map) {
         g_string_append(s, "input:   ");
         escape_line(s, t->input);

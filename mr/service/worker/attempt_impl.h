@@ -4,7 +4,7 @@
 
 #include <sys/types.h>
 #include "mr/service/worker/attempt.h"
-#include "mr/service/journal_rows.h"
+#include "mr/journal_rows.h"
 #include "mr/service/ranking.h"
 #include "mr/service/task_state.h"
 #include "mr/source.h"

@@ -17,6 +17,7 @@
 #include "cluster/base/fd.h"
 #include "fs/link.h"
 #include "mr/destination.h"
+#include "mr/finished_files.h"
 #include "mr/parallel.h"
 #include "mr/task/taskio.h"
 
@@ -153,6 +154,12 @@ static int remember(struct attempt *a, const struct pending_file *f)
     return attempt_failed(a, -ERR_EXISTS, "MR_OUT/%s " TASK_WRITTEN_TWICE, f->path);
 }
 
+/* The coordinator settles a clash with a file of a deleted input (coord/superseded_files.h). */
+static bool may_clash(const struct attempt *a, const struct pending_file *f)
+{
+    return f->fd < 0 && counters_get(a->rec.counters, a->rec.n_counters, DELETED_COUNTER, 0);
+}
+
 static int store_batch(struct extra *x)
 {
     struct attempt *a = x->a;
@@ -165,7 +172,7 @@ static int store_batch(struct extra *x)
                                 strerror(-no));
     for (unsigned i = 0; i < x->n && rc == 0 && a->journal.stored && a->n_extra <= REMEMBERED_MAX;
          i++)
-        rc = remember(a, &x->batch[i]);
+        rc = may_clash(a, &x->batch[i]) ? 0 : remember(a, &x->batch[i]);
     drop_batch(x);
     return rc;
 }

@@ -2,6 +2,7 @@
 /*
  * Gives a task of `each` what earlier attempts have made of its items (TASK_JOURNAL_FILE). An item is left out, and so
  * runs again, if a user has written to the part with what it printed, or has removed or resized one of its files.
+ * An item of a resumed batch whose input is gone cannot run again. It keeps resized files, or else the attempt fails.
  */
 #include "mr/service/worker/attempt_impl.h"
 
@@ -10,6 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "cluster/base/fd.h"
+#include "mr/finished_files.h"
 #include "mr/parallel.h"
 #include "mr/service/worker/compress.h"
 #include "mr/task/taskio.h"
@@ -25,14 +27,19 @@ struct excerpt {
     bool copied, intact;
 };
 
+enum output_state { OUTPUT_INTACT, OUTPUT_RESIZED, OUTPUT_LOST };
+
 struct loader {
     struct attempt *a;
     const GPtrArray *entries;
-    bool *intact;         /* whether the files of each are */
-    GHashTable *excerpts; /* by part */
-    int printed;          /* TASK_PRINTED_FILE */
+    enum output_state *files; /* of each */
+    GHashTable *excerpts;     /* by part */
+    int printed;              /* TASK_PRINTED_FILE */
     uint64_t written;
-    int write_error; /* a negative errno */
+    int write_error;             /* a negative errno */
+    struct split_record *inputs; /* of the task, if it must keep their results */
+    uint32_t n_inputs;
+    const struct split_record *lost; /* one that is gone, like its result */
     /* While an excerpt is copied: */
     const struct excerpt *excerpt;
     uint64_t position;
@@ -57,9 +64,10 @@ static int check_files(void *loader, size_t i)
     struct volume_attr attr;
     int no = 1;
     for (struct dec d = dec_of(x->files); no > 0 && dec_journal_file(&d, &f);)
-        if ((no = exists(l->a, f.ino, &attr)) > 0)
-            no = attr.size == f.size;
-    l->intact[i] = no > 0;
+        if ((no = exists(l->a, f.ino, &attr)) > 0 && attr.size != f.size)
+            l->files[i] = OUTPUT_RESIZED;
+    if (no <= 0)
+        l->files[i] = OUTPUT_LOST;
     return MIN(no, 0);
 }
 
@@ -132,6 +140,29 @@ static int copy_excerpt(struct loader *l, struct excerpt *e)
     return no;
 }
 
+/* Sets *ret if the item's input is gone. 0 or a negative errno. */
+static int find_deleted_input(const struct loader *l, const struct journal_entry *x,
+                              const struct split_record **ret)
+{
+    for (uint32_t i = 0; i < l->n_inputs; i++) {
+        const struct split_record *s = &l->inputs[i];
+        const struct item_key key = item_key_of_file(s);
+        if (memcmp(&key, &x->key, sizeof key) != 0)
+            continue;
+        struct source from CLEANUP(source_close) = {0};
+        struct volume_attr attr = {0};
+        int no = source_open(l->a->door->volume, attempt_snapshot_of(l->a, s, false), &from);
+        if (no == 0)
+            no = volume_getattr(from.v, s->ino, &attr);
+        if (no < 0 && no != -ENOENT && no != -ESTALE)
+            return no;
+        if (no < 0 || !attr.nlink || attr.data_version != s->data_version)
+            *ret = s;
+        break;
+    }
+    return 0;
+}
+
 /* Adds the usable entries to the attempt's journal and to `out`. 0 or a negative errno. */
 static int select_entries(struct loader *l, struct enc *out)
 {
@@ -144,7 +175,13 @@ static int select_entries(struct loader *l, struct enc *out)
         struct excerpt *e = x.printed ? g_hash_table_lookup(l->excerpts, &x.part) : NULL;
         if (e && !e->copied)
             no = copy_excerpt(l, e);
-        if (!l->intact[i] || (e && !e->intact))
+        const enum output_state output = e && !e->intact ? OUTPUT_LOST : l->files[i];
+        const struct split_record *deleted = NULL;
+        if (no == 0 && output != OUTPUT_INTACT)
+            no = find_deleted_input(l, &x, &deleted);
+        if (deleted && output == OUTPUT_LOST)
+            l->lost = deleted;
+        if (output == OUTPUT_LOST || (output == OUTPUT_RESIZED && !deleted))
             continue;
         x.offset = e ? e->local + x.offset - e->from : 0;
         journal_add(l->a->journal.earlier, &x);
@@ -169,8 +206,14 @@ static int write_files(struct attempt *a, const struct journal *saved, uint32_t 
 {
     struct enc out CLEANUP(enc_finish) = {0};
     g_autoptr(GHashTable) excerpts = g_hash_table_new(g_int64_hash, g_int64_equal);
-    struct loader l = {a, saved->entries, arena_array(&a->arena, saved->entries->len, sizeof(bool)),
+    struct loader l = {a, saved->entries,
+                       arena_array(&a->arena, saved->entries->len, sizeof(enum output_state)),
                        excerpts};
+    if (a->rec.resumed && spec_keeps_results(a->spec) && saved->entries->len) {
+        int rc = attempt_splits(a, a->task, &l.inputs, &l.n_inputs);
+        if (rc < 0)
+            return rc;
+    }
     int fd = create(&l, TASK_JOURNAL_FILE);
     l.printed = create(&l, TASK_PRINTED_FILE);
     enc_u32(&out, other_nodes);
@@ -183,6 +226,12 @@ static int write_files(struct attempt *a, const struct journal *saved, uint32_t 
     if (l.write_error)
         return attempt_failed(a, -ERR_IO, "copying the saved items to the local disk: %s",
                               strerror(-l.write_error));
+    if (no == 0 && l.lost)
+        return attempt_failed(
+            a, -ERR_FAILED,
+            "%.*s was deleted, and its saved output was modified or does not fit on the node's "
+            "disk (restore the file, or give the rest to another job)",
+            (int)l.lost->path.n, (const char *)l.lost->path.p);
     return no < 0 ? errmsg_set(&a->msg, err_from_errno(-no), "reading the saved items: %s",
                                strerror(-no))
                   : 0;

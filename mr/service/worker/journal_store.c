@@ -79,8 +79,7 @@ static uint64_t id_at(const struct attempt *a, uint64_t position)
 static void record(struct recorder *r, struct journal_entry x, uint64_t position)
 {
     struct enc files CLEANUP(enc_finish) = {0}, nodes CLEANUP(enc_finish) = {0};
-    const struct journal_entry first = {.id = id_at(r->a, position),
-                                        .state = ITEM_FAILED};
+    const struct journal_entry first = {.id = id_at(r->a, position), .state = ITEM_FAILED};
     const struct journal_entry *before = journal_find(r->a->journal.earlier, x.id);
     if (!before)
         before = &first;

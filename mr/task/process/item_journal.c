@@ -11,8 +11,8 @@
 #define CHUNK KIB(256)
 /* The time between checkpoints is a fraction of the task's age, within bounds. So a task of tiny items has hardly any. */
 #define CHECKPOINT_FRACTION 16
-#define CHECKPOINT_MIN_MS 1000
-#define CHECKPOINT_MAX_MS 10000
+#define CHECKPOINT_MIN_MS   500
+#define CHECKPOINT_MAX_MS   10000
 
 static int read_error(const struct item_journal *j)
 {
@@ -169,7 +169,8 @@ void item_journal_send_checkpoint(struct item_journal *j)
     uint8_t head[8];
     put_le64(head, j->t->header_bytes);
     task_send(TASK_CHECKPOINT, bytes_of(head, sizeof head));
-    task_send_pieces(TASK_CHECKPOINT, bytes_of(j->entries.p + j->checkpointed, j->entries.n - j->checkpointed));
+    task_send_pieces(TASK_CHECKPOINT,
+                     bytes_of(j->entries.p + j->checkpointed, j->entries.n - j->checkpointed));
     task_send(TASK_CHECKPOINT, BYTES_NONE);
     j->checkpointed = j->entries.n;
     j->checkpoint_ms = clock_mono_ms();

@@ -15,7 +15,7 @@
 
 #define ARGUMENT_MAX (KIB(128) - 1) /* of Linux */
 #define SHOWN_MAX    200            /* bytes of a line in a message */
-#define DELETED "input changed: the file was deleted"
+#define DELETED      "input changed: the file was deleted"
 #define UTF8_BOM     "\357\273\277"
 
 struct items {
@@ -31,8 +31,8 @@ struct items {
     uint64_t deferred; /* items */
     /* The lines of deleted lists are those that the plan has counted, and that have not come. */
     uint64_t planned, arrived;
-    bool fetch_due;    /* the input is at the segment of `next` */
-    int empty;         /* the standard input of commands; -1 before the first run */
+    bool fetch_due; /* the input is at the segment of `next` */
+    int empty;      /* the standard input of commands; -1 before the first run */
     sigset_t timeout;
 };
 

@@ -116,12 +116,10 @@ TEST(new_and_changed_files_run_and_take_their_places_in_the_order)
     run_with_bad_item(&b, FILES SKIP, "done");
     batch_save(&b, "103", "changed\n");
     batch_save(&b, "103a", "new\n");
-    batch_save(&b, "104", NULL);
     batch_resume(&b, "done");
     assert_string_equal(batch_runs(&b), "101\nchanged\nnew\n");
-    g_string_replace(all, "103\n104\n", "changed\nnew\n", 1);
+    g_string_replace(all, "103\n", "changed\nnew\n", 1);
     batch_expect_output(&b, all->str);
-    assert_false(rig_exists(&b.g, "/jobs/x/out/104"));
     rig_end(&b.g);
 }
 

@@ -18,16 +18,21 @@ static void run_on_broken_nodes(struct batch *b, const char *keys)
     assert_int_equal(rig_counter(&b->g, "x", "mine"), 2 * (BATCH_ITEMS - 1));
 }
 
-/* Deletes /in/102 after the job is planned, and before any task runs. */
-static void run_with_deletion(struct batch *b, const char *keys, const char *end)
+/* Deletes a file after the job is planned, and before any task runs. */
+static void run_without(struct batch *b, const char *name, const char *keys, const char *end)
 {
-    batch_files(b, 3);
     b->g.drained[1] = true;
     batch_submit(b, keys);
     T_EVENTUALLY(batch_says(b, "status", "state     running"));
-    batch_save(b, "102", NULL);
+    batch_save(b, name, NULL);
     b->g.drained[1] = false;
     assert_string_equal(rig_wait(&b->g, "x"), end);
+}
+
+static void run_with_deletion(struct batch *b, const char *keys, const char *end)
+{
+    batch_files(b, 3);
+    run_without(b, "102", keys, end);
 }
 
 TEST(sound_items_find_the_one_node_that_works_and_status_names_the_others)
@@ -95,6 +100,33 @@ TEST(a_deleted_input_fails_a_job_that_may_skip_nothing)
     rig_end(&b.g);
 }
 
+TEST(each_line_of_a_deleted_list_counts)
+{
+    struct batch b;
+    g_autoptr(GString) list = batch_numbers(100);
+    batch_begin(&b, 1);
+    batch_files(&b, 2);
+    batch_save(&b, "100-list", list->str);
+    run_without(&b, "100-list", "each: line\nskip-bad: 100\n", "done");
+    assert_int_equal(rig_counter(&b.g, "x", "skipped-records"), 100);
+    rig_end(&b.g);
+}
+
+TEST(a_deleted_list_fails_the_job_if_its_lines_are_too_many_or_unknown)
+{
+    g_autoptr(GString) list = batch_numbers(100);
+    for (unsigned compressed = 0; compressed < 2; compressed++) {
+        const char *name = compressed ? "list.gz" : "list";
+        struct batch b;
+        batch_begin(&b, 1);
+        batch_files(&b, 1);
+        batch_save(&b, name, list->str);
+        run_without(&b, name, "each: line\nskip-bad: 99\n", "failed");
+        assert_true(batch_says(&b, "error", compressed ? "cannot count" : "100 bad records"));
+        rig_end(&b.g);
+    }
+}
+
 TEST(an_incremental_job_leaves_a_deleted_input_out)
 {
     struct batch b;
@@ -137,7 +169,8 @@ TEST(an_incremental_job_without_a_good_item_goes_on)
 T_MAIN(T(sound_items_find_the_one_node_that_works_and_status_names_the_others),
        T(the_same_holds_before_a_reduce), T(a_bad_item_gets_its_tries_and_no_other_runs_twice),
        T(an_item_does_not_wait_for_a_drained_or_stopped_node), T(a_deleted_input_is_skipped),
-       T(a_deleted_input_fails_a_job_that_may_skip_nothing),
+       T(a_deleted_input_fails_a_job_that_may_skip_nothing), T(each_line_of_a_deleted_list_counts),
+       T(a_deleted_list_fails_the_job_if_its_lines_are_too_many_or_unknown),
        T(an_incremental_job_leaves_a_deleted_input_out),
        T(a_run_without_a_good_item_fails_and_the_last_result_stays),
        T(an_incremental_job_without_a_good_item_goes_on))

@@ -41,3 +41,7 @@ uint32_t journal_first_generation(const struct task_record *t);
 /* Adds what the task has saved since its last restart. The text of the entries is in the arena. */
 NODISCARD int journal_rows_load(struct state *s, struct arena *a, struct bytes name, uint64_t epoch,
                                 const struct task_record *t, struct journal *to);
+/* The same, but without what a finished task has inherited for a restart that did not happen. */
+NODISCARD int journal_rows_load_current(struct state *s, struct arena *a, struct bytes name,
+                                        uint64_t epoch, const struct task_record *t,
+                                        struct journal *to);

@@ -1,7 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mr/service/journal_rows.h"
-
-#include "mr/service/task_state.h"
+#include "mr/journal_rows.h"
 
 uint32_t journal_first_generation(const struct task_record *t)
 {
@@ -26,8 +24,9 @@ static uint32_t generation_of_row(const struct state_pair *row)
     return generation;
 }
 
-int journal_rows_load(struct state *s, struct arena *a, struct bytes name, uint64_t epoch,
-                      const struct task_record *t, struct journal *to)
+/* end: the first generation that is left out. */
+static int load(struct state *s, struct arena *a, struct bytes name, uint64_t epoch,
+                const struct task_record *t, uint32_t end, struct journal *to)
 {
     struct arena own CLEANUP(arena_finish) = {0};
     struct enc joined CLEANUP(enc_finish) = {0};
@@ -36,7 +35,7 @@ int journal_rows_load(struct state *s, struct arena *a, struct bytes name, uint6
     int rc = state_scan(
         s, &own,
         key_journal(&own, s->shards, name, epoch, t->index, journal_first_generation(t), 0),
-        key_journal(&own, s->shards, name, epoch, t->index + 1, 0, 0), &rows, &n);
+        key_journal(&own, s->shards, name, epoch, t->index, end, 0), &rows, &n);
     for (size_t i = 0; i < n && rc == 0; i++) {
         const uint32_t generation = generation_of_row(&rows[i]);
         enc_raw(&joined, rows[i].value.p, rows[i].value.n);
@@ -50,4 +49,17 @@ int journal_rows_load(struct state *s, struct arena *a, struct bytes name, uint6
         enc_reset(&joined);
     }
     return rc;
+}
+
+int journal_rows_load(struct state *s, struct arena *a, struct bytes name, uint64_t epoch,
+                      const struct task_record *t, struct journal *to)
+{
+    return load(s, a, name, epoch, t, UINT32_MAX, to);
+}
+
+int journal_rows_load_current(struct state *s, struct arena *a, struct bytes name, uint64_t epoch,
+                              const struct task_record *t, struct journal *to)
+{
+    return load(s, a, name, epoch, t, t->winner ? generation_of_attempt(t->winner) + 1 : UINT32_MAX,
+                to);
 }

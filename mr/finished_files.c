@@ -1,0 +1,116 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mr/finished_files.h"
+
+#include "cluster/base/level.h"
+#include "mr/glob.h"
+
+int finished_files_of_task(const struct batch_run *r, const struct task_record *t,
+                           struct bytes splits, GArray *to)
+{
+    struct journal *saved CLEANUP(journal_destroy) = journal_create();
+    struct split_record *inputs;
+    uint32_t n = 0;
+    int rc = dec_splits(splits, r->arena, &inputs, &n);
+    if (rc == 0)
+        rc = journal_rows_load_current(r->state, r->arena, r->name, r->epoch, t, saved);
+    for (uint32_t i = 0; i < n && rc == 0; i++) {
+        const struct item_key key = item_key_of_file(&inputs[i]);
+        const struct journal_entry *x = journal_claim(saved, &key);
+        if (!x && t->winner)
+            g_array_append_vals(to, &(struct finished_file){inputs[i]}, 1);
+        while (x && x->state != ITEM_DONE)
+            x = journal_claim(saved, &key);
+        if (x)
+            g_array_append_vals(to, &(struct finished_file){inputs[i], *x}, 1);
+    }
+    return rc;
+}
+
+/* --- deleted inputs --------------------------------------------------------------------------- */
+
+struct search {
+    const struct batch_run *run;
+    GHashTable *paths; /* of the listing, and of what was found so far */
+    GHashTable *files; /* of the listing, by inode */
+    GArray *found;
+    struct errmsg *msg;
+};
+
+static bool is_missing(const struct search *s, const struct split_record *input)
+{
+    g_autofree char *path = g_strndup((const char *)input->path.p, input->path.n);
+    const struct glob_file file = {.ino = input->ino, .snapshot = input->snapshot};
+    return !g_hash_table_contains(s->paths, path) && !g_hash_table_contains(s->files, &file);
+}
+
+static int add_missing(struct search *s, const GArray *finished)
+{
+    for (guint i = 0; i < finished->len; i++) {
+        const struct finished_file *f = &g_array_index(finished, struct finished_file, i);
+        if (!is_missing(s, &f->input))
+            continue;
+        const char *path = arena_printf(s->run->arena, "%.*s", (int)f->input.path.n,
+                                        (const char *)f->input.path.p);
+        if (client_level(s->run->state->client) < LEVEL_10)
+            return errmsg_set(
+                s->msg, -ERR_CONFIG,
+                "%s was deleted, and its results would be lost because some nodes or "
+                "mounts run an earlier release (resume after raftfsctl upgrade finish)",
+                path);
+        if (!f->entry.id)
+            return errmsg_set(
+                s->msg, -ERR_CONFIG,
+                "%s was deleted, and its results would be lost because the job has no "
+                "list of them (restore the file, or give the rest to another job)",
+                path);
+        g_hash_table_add(s->paths, (void *)(uintptr_t)path);
+        g_array_append_vals(s->found, f, 1);
+    }
+    return 0;
+}
+
+/* Most tasks miss nothing, and their journals are not read. */
+static int search_task(struct search *s, const struct task_record *t, struct bytes splits)
+{
+    struct arena a CLEANUP(arena_finish) = {0};
+    struct split_record *inputs;
+    uint32_t n = 0, i = 0;
+    int rc = dec_splits(splits, &a, &inputs, &n);
+    while (i < n && !is_missing(s, &inputs[i]))
+        i++;
+    if (i == n)
+        return rc;
+    g_autoptr(GArray) finished = g_array_new(FALSE, FALSE, sizeof(struct finished_file));
+    rc = finished_files_of_task(s->run, t, splits, finished);
+    return rc < 0 ? rc : add_missing(s, finished);
+}
+
+int finished_files_deleted(const struct batch_run *r, const GArray *listing, const GArray *more,
+                           GArray *to, struct errmsg *msg)
+{
+    g_autoptr(GHashTable) paths = g_hash_table_new(g_str_hash, g_str_equal);
+    g_autoptr(GHashTable) files = glob_file_set_create();
+    struct search s = {r, paths, files, to, msg};
+    for (guint i = 0; i < listing->len; i++) {
+        struct glob_file *f = &g_array_index(listing, struct glob_file, i);
+        g_hash_table_add(paths, (void *)(uintptr_t)f->path);
+        g_hash_table_add(files, f);
+    }
+    struct state_task *tasks = NULL;
+    struct state_pair *splits = NULL;
+    size_t n_tasks = 0, n_splits = 0;
+    int rc = more ? add_missing(&s, more) : 0;
+    if (rc == 0)
+        rc = state_some_tasks(r->state, r->arena, r->name, r->epoch, TASK_MAP, 0, UINT32_MAX,
+                              &tasks, &n_tasks);
+    if (rc == 0)
+        rc = state_scan(r->state, r->arena,
+                        key_splits(r->arena, r->state->shards, r->name, r->epoch, 0),
+                        key_splits(r->arena, r->state->shards, r->name, r->epoch, UINT32_MAX),
+                        &splits, &n_splits);
+    if (rc == 0 && n_tasks != n_splits)
+        rc = -ERR_CORRUPT;
+    for (size_t i = 0; i < n_tasks && rc == 0; i++)
+        rc = search_task(&s, &tasks[i].rec, splits[i].value);
+    return rc == -ERR_CORRUPT ? errmsg_set(msg, -ERR_CONFIG, RESUME_INCOMPLETE) : rc;
+}
