@@ -10,14 +10,14 @@
 /* Bytes of requests that are here: of one certificate, of all. */
 #define HELD_EACH ((int64_t)MIB(64))
 #define HELD_ALL  ((int64_t)MIB(256))
+/* Threads beyond those that may wait for locks, so that fs/guest can refuse further requests. */
+#define SPARE_EACH 16
+#define SPARE_ALL  32
 
 static const struct fair_pool_options pool_options = {
     .lanes = {[NOTES] = {.threads = 4, .threads_each = 2, .queued_each = 1024},
               [MOUNTS] = {.threads = 32, .threads_each = 4, .queued_each = 16},
-              [FILES] = {.threads = 64, .threads_each = 32, .queued_each = 256},
-              /* More than may wait, so that the volume's side says when it is too much. */
-              [LOCKS] = {.threads = GUESTS_WAITING_MAX + 8,
-                         .threads_each = 2 * GUESTS_WAITING_EACH}},
+              [FILES] = {.threads = 64, .threads_each = 32, .queued_each = 256}},
     .idle_ms = 10000,
 };
 
@@ -164,8 +164,15 @@ static void run(void *ctx, void *job)
     host_post(s->host, answer, q);
 }
 
-static unsigned lane_of(const struct fuse_in_header *h)
+static bool is_unlock(struct bytes setlk)
 {
+    const size_t at = sizeof(struct fuse_in_header) + offsetof(struct fuse_lk_in, lk.type);
+    return setlk.n >= at + sizeof(uint32_t) && get_le32(setlk.p + at) == F_UNLCK;
+}
+
+static unsigned lane_of(const struct guest_request *q)
+{
+    const struct fuse_in_header *h = &q->head;
     switch (h->opcode) {
     case 0: /* it only says that the mount is there */
     case FUSE_INTERRUPT:
@@ -178,7 +185,7 @@ static unsigned lane_of(const struct fuse_in_header *h)
     case FUSE_GETATTR: /* of the guest's directory: does this node work? */
         return h->nodeid == FUSE_ROOT_ID ? MOUNTS : FILES;
     case FUSE_SETLKW:
-        return LOCKS;
+        return is_unlock(q->wants) ? FILES : LOCKS;
     default:
         return FILES;
     }
@@ -211,7 +218,7 @@ static bool read_request(struct guest_request *q, const struct net_peer *from, u
     if (m.request.n >= sizeof(q->head))
         memcpy(&q->head, m.request.p, sizeof(q->head));
     q->forwarded = from->role != ROLE_GUEST;
-    q->lane = q->forwarded ? MOUNTS : lane_of(&q->head);
+    q->lane = q->forwarded ? MOUNTS : lane_of(q);
     q->rights =
         q->forwarded ? (struct guest_rights){.directory = "/", .read_only = true} : from->guest;
     q->rights.directory = g_strdup(q->rights.directory);
@@ -270,6 +277,9 @@ struct guest_service *guest_service_create(const struct daemon_conf *conf, const
     s->mounts = guest_mounts_create();
     pthread_mutex_init(&s->lock, NULL);
     pthread_cond_init(&s->changed, NULL);
+    const struct waiter_limits waiters = guests_waiter_limits();
+    o.lanes[LOCKS] = (struct fair_pool_lane){.threads = waiters.all + SPARE_ALL,
+                                             .threads_each = waiters.of_key + SPARE_EACH};
     o.run = run;
     o.ctx = s;
     s->pool = fair_pool_create(&o);

@@ -370,8 +370,9 @@ int op_interrupt(struct op *r)
     pthread_mutex_lock(&all->lock);
     for (guint i = 0; i < all->running->len; i++) {
         struct op *other = all->running->pdata[i];
-        if (other->guest == r->guest && other->head.unique == r->in.interrupt.unique &&
-            other->cancels && other != r)
+        const uint64_t unique = r->in.interrupt.unique;
+        const bool is_meant = unique == GUEST_ALL_WAITERS ? other->is_waiter : other->head.unique == unique;
+        if (other->guest == r->guest && is_meant && other->cancels && other != r)
             client_cancel_fire(&other->cancel);
     }
     pthread_mutex_unlock(&all->lock);

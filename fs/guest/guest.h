@@ -25,10 +25,17 @@
 #define GUEST_SILENCE_MS  60000
 #define GUESTS_MAX        256 /* mounts at one node; of one certificate: */
 #define GUESTS_MAX_OF_KEY 32
-/* Limits on requests that wait for a lock: in total, and for one mount. The caller must run more
- * threads than that. */
-#define GUESTS_WAITING_MAX  256
-#define GUESTS_WAITING_EACH 64
+/* Limits on requests that wait for a lock: at one node, of one mount, and of one of its users. */
+#define GUESTS_WAITING_MAX      2304
+#define GUESTS_WAITING_OF_MOUNT 600
+#define GUESTS_WAITING_OF_USER  500
+
+struct waiter_limits {
+    unsigned all, of_key;
+};
+/* How many may wait in this process, given its RLIMIT_NOFILE. The caller must run more threads than
+ * that. */
+struct waiter_limits guests_waiter_limits(void);
 
 struct guests;
 

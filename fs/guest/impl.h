@@ -59,7 +59,6 @@ struct guest {
     struct lock_owners *lockers;
     GHashTable *held;        /* locks.c */
     _Atomic uint64_t aborts; /* counts the changes that have ended with -EINTR */
-    unsigned waiting;
     struct siphash_key owners; /* maps lock owners to ids that no other mount has */
 };
 
@@ -113,7 +112,8 @@ struct op {
     struct guest_file_state before_write; /* of a WRITE that has succeeded */
     struct enc *answer;
     struct client_cancel cancel;
-    bool cancels; /* `cancel` is initialized */
+    bool cancels;   /* `cancel` is initialized */
+    bool is_waiter; /* guests.lock: waiter_admit has admitted it */
 };
 
 /* --- request.c --- */
@@ -161,6 +161,12 @@ bool fence_has_cancelled(const struct op *r);
 NODISCARD int binding_run(struct op *r);
 int op_bind(struct op *r);
 int op_settle(struct op *r);
+
+/* --- waiters.c --- */
+
+/* Whether the request may wait for a lock. If so, waiter_leave must follow. */
+NODISCARD bool waiter_admit(struct op *r);
+void waiter_leave(struct op *r);
 
 /* --- file_state.c --- */
 

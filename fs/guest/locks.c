@@ -158,23 +158,15 @@ void lockers_free(struct op *r)
 
 /* --- waiting ------------------------------------------------------------------------------------ */
 
-/* Each waiter occupies a thread, and some must remain for unlocks. */
-static bool may_wait(struct guest *g)
+/* A request that may not wait still gets a free lock: the waiters may be waiting for its process. */
+static int await_lock(struct op *r, const struct volume_lock *lock)
 {
-    pthread_mutex_lock(&g->all->lock);
-    bool may = g->all->waiting < GUESTS_WAITING_MAX && g->waiting < GUESTS_WAITING_EACH;
-    g->all->waiting += may;
-    g->waiting += may;
-    pthread_mutex_unlock(&g->all->lock);
-    return may;
-}
+    const bool waits = waiter_admit(r);
+    const int rc = change_lock(r, r->ino, lock, waits);
 
-static void has_waited(struct guest *g)
-{
-    pthread_mutex_lock(&g->all->lock);
-    g->all->waiting--;
-    g->waiting--;
-    pthread_mutex_unlock(&g->all->lock);
+    if (waits)
+        waiter_leave(r);
+    return rc == -EAGAIN ? -ENOLCK : rc;
 }
 
 /* --- requests ----------------------------------------------------------------------------------- */
@@ -262,14 +254,9 @@ static int set_lock(struct op *r, bool wait)
             (void)lock_owners_set(r->guest->lockers, r->ino, &lock, 0);
         return rc;
     }
-    if (wait && !r->cancels) /* out of descriptors: the wait could never be cancelled */
+    if (!lock_owners_set(r->guest->lockers, r->ino, &lock, h->number))
         return -ENOLCK;
-    if (!lock_owners_set(r->guest->lockers, r->ino, &lock, h->number) ||
-        (wait && !may_wait(r->guest)))
-        return -ENOLCK;
-    rc = change_lock(r, r->ino, &lock, wait);
-    if (wait)
-        has_waited(r->guest);
+    rc = wait ? await_lock(r, &lock) : change_lock(r, r->ino, &lock, false);
     return rc ? rc : keep_if_open(r, &lock);
 }
 

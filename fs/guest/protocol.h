@@ -53,6 +53,10 @@ static inline int guest_flags_decode(uint32_t flags)
 /* Among the flags of a SETXATTR, whose fixed part has 8 bytes: the kernel's FUSE_SETXATTR_ACL_KILL_SGID. */
 #define GUEST_XATTR_KILL_SGID (1U << 16)
 
+/* In an INTERRUPT, instead of a request's number: all of the mount that wait for a lock. A node
+ * before version 0.7.0 ignores it. */
+#define GUEST_ALL_WAITERS UINT64_MAX
+
 /* --- generations --- */
 
 /* A mount moves to its next generation, modulo 2^16, when it abandons a request that has an effect,

@@ -18,6 +18,7 @@
 #define LOCKS_NS    UINT64_C(2000000000) /* a drain waits so long for a moment without locks */
 #define LOOK_MS     20
 #define TRANSFER_MS 30000
+#define SINGLY_MAX  8 /* interrupts in one round, which cost a round trip each */
 
 /* Its advice, or -ERR_FORMAT from an older release, or another error. */
 static int watch(struct relay_nodes *n, uint32_t node, bool wait, struct client_cancel *cancel)
@@ -116,7 +117,9 @@ static bool is_quiet(struct relay_nodes *n, uint32_t node)
             g_array_append_val(waiting, a->unique);
     }
     pthread_mutex_unlock(&n->lock);
-    for (guint i = 0; i < waiting->len; i++)
+    if (waiting->len > SINGLY_MAX)
+        relay_nodes_interrupt(n, node, GUEST_ALL_WAITERS);
+    for (guint i = 0; i < MIN(waiting->len, SINGLY_MAX); i++)
         relay_nodes_interrupt(n, node, g_array_index(waiting, uint64_t, i));
     pthread_mutex_lock(&n->lock);
     return quiet;

@@ -11,6 +11,7 @@
 #include <pthread.h>
 #include <signal.h>
 #include <sys/eventfd.h>
+#include <sys/resource.h>
 #include <unistd.h>
 #define FUSE_USE_VERSION 312
 #include <fuse_lowlevel.h>
@@ -26,6 +27,8 @@
 #define KICK    SIGUSR1 /* ends a read(2) */
 #define KICK_MS 25
 #define POLL_MS 2000
+
+#define OLD_NODE_WAITERS 128 /* a node that ignores generations runs no more lock requests */
 
 _Static_assert(RELAY_HEAD <= SLOT_HEADROOM, "a request is sent from its slot");
 
@@ -57,10 +60,10 @@ void relay_attach(struct relay *r, struct fuse_session *session, struct slots *s
     r->features = features;
     /* A node of an older release ignores generations. It may still wait for a lock, and would take
      * it once more after the repeated request. */
-    for (guint i = 0; i < unfinished->len; i++) {
+    for (guint i = 0, waiters = 0; i < unfinished->len; i++) {
         const struct unfinished_request *u =
             &g_array_index(unfinished, struct unfinished_request, i);
-        if (u->takes_lock)
+        if (u->takes_lock && waiters++ < OLD_NODE_WAITERS)
             relay_nodes_interrupt(r->nodes, 0, u->unique);
         relay_unsynced_inherit(r->unsynced, u);
     }
@@ -103,13 +106,23 @@ static int add_worker(struct relay *r)
     return 0;
 }
 
-/* Nobody reads any more. The lock is held. */
-static void replace_reader(struct relay *r)
+/* Nobody reads any more. False: nobody will, until a request is done. The lock is held. */
+static bool replace_reader(struct relay *r)
 {
-    if (r->resting)
-        pthread_cond_signal(&r->wanted);
-    else if (r->threads.length < RELAY_THREADS)
-        (void)add_worker(r); /* else the next that is done reads */
+    if (!r->resting)
+        return r->threads.length < RELAY_THREADS && add_worker(r) == 0;
+    pthread_cond_signal(&r->wanted);
+    return true;
+}
+
+/* The node has the usual limits. This one keeps threads and descriptors for the unlock, also where
+ * those are short. Each thread has a descriptor. */
+static unsigned most_waiters(void)
+{
+    struct rlimit files = {.rlim_cur = RLIM_INFINITY};
+
+    (void)getrlimit(RLIMIT_NOFILE, &files);
+    return (unsigned)MIN(files.rlim_cur, RELAY_THREADS) * 3 / 4;
 }
 
 /* The lock is held, but not while it is served. */
@@ -136,12 +149,18 @@ static void take_request(struct worker *w)
         w->flush.handle = ((const struct fuse_flush_in *)(const void *)(w->h + 1))->fh;
     w->interrupted = w->answered = false;
     w->busy = !kernel_wants_no_answer(w->h->opcode);
-    if (r->readers == 0)
-        replace_reader(r);
+    const bool has_reader = r->readers > 0 || replace_reader(r);
+    const bool waits = w->ask.waits;
+    r->waiters += waits;
+    const bool is_refused = waits && (r->waiters > r->waiters_max || (!has_reader && r->waiters == r->threads.length));
     pthread_mutex_unlock(&r->lock);
     slot_await_unlocks();
-    relay_serve(w);
+    if (is_refused)
+        kernel_refuse(r->device, w->h->unique, ENOLCK);
+    else
+        relay_serve(w);
     pthread_mutex_lock(&r->lock);
+    r->waiters -= waits;
     w->busy = false;
     withdrawal_finish(&w->withdrawal);
 }
@@ -209,6 +228,7 @@ int relay_create(struct client *client, struct saved *saved, bool debug, struct 
     r->unsynced = relay_unsynced_create(r->nodes, saved);
     r->barrier = relay_barrier_create(r->unsynced);
     r->debug = debug;
+    r->waiters_max = most_waiters();
     r->forgets = g_array_new(FALSE, FALSE, sizeof(struct fuse_forget_one));
     g_queue_init(&r->threads);
     pthread_mutex_init(&r->lock, NULL);

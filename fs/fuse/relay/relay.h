@@ -15,7 +15,7 @@
 
 #include "cluster/client/client.h"
 
-#define RELAY_THREADS 1000 /* a node lets fewer wait for locks */
+#define RELAY_THREADS 1000 /* fewer may wait for locks */
 
 struct relay;
 struct evictor;

@@ -39,6 +39,7 @@ struct relay {
     pthread_cond_t changed; /* for the watch, and for the end */
     GQueue threads;         /* struct worker */
     unsigned readers, resting;
+    unsigned waiters, waiters_max; /* threads that wait for a file lock */
     struct heap_trim trim;
     bool ending;
     GArray *forgets; /* struct fuse_forget_one, which wait for company */

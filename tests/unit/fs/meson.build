@@ -86,7 +86,8 @@ guest_fixture_dep = declare_dependency(
     include_directories: root,
     dependencies: [guest_dep, kv_dep, t_dep]), fs_fixture, kv_fixture],
   dependencies: [guest_dep, client_txn_dep, kv_dep, t_dep, threads])
-foreach name : ['guest', 'guest_damaged', 'guest_fence', 'guest_handover', 'guest_locks', 'guest_permissions', 'guest_privilege', 'guest_subtree']
+foreach name : ['guest', 'guest_damaged', 'guest_fence', 'guest_handover', 'guest_locks', 'guest_permissions', 'guest_privilege', 'guest_subtree',
+                'guest_waiters']
   exe = executable('test_fs_' + name, 'guest' / name + '.c', dependencies: guest_fixture_dep)
   test('fs-' + name, exe, suite: 'unit', timeout: 120)
   foreach pattern : {'guest': ['*while*'], 'guest_fence': ['*'], 'guest_locks': ['*']}.get(name, [])

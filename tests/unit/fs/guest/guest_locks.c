@@ -200,6 +200,19 @@ TEST(who_waits_for_a_lock_can_be_interrupted)
     end(&w);
 }
 
+TEST(one_interrupt_can_name_all_waiters)
+{
+    struct two w = begin();
+    struct waiter t = {.k = &w.b, .f = w.f, .fh = w.fb};
+    struct kernel by = w.b;
+    pthread_t thread;
+    T_OK(k_lock(&w.a, FUSE_SETLK, w.f, w.fa, 1, F_WRLCK));
+    assert_int_equal(pthread_create(&thread, NULL, wait_for_lock, &t), 0);
+    T_EVENTUALLY((interrupt(&by, GUEST_ALL_WAITERS), has_ended(thread)));
+    assert_int_equal(t.rc, -EINTR);
+    end(&w);
+}
+
 TEST(it_has_the_lock_when_the_other_mount_is_gone)
 {
     struct two w = begin();
@@ -309,6 +322,6 @@ T_MAIN(T(a_lock_excludes_the_other_guest), T(closing_frees_the_locks_of_its_proc
        T(a_process_is_named_at_its_own_machine_only), T(sqlite_shares_no_memory_with_another_guest),
        T(who_waits_for_a_lock_can_be_interrupted), T(it_has_the_lock_when_the_other_mount_is_gone),
        T(all_waits_end_before_the_node_does), T(who_waits_ends_with_the_mount_whenever_that_ends),
-       T(nobody_waits_whom_no_interrupt_would_reach),
+       T(nobody_waits_whom_no_interrupt_would_reach), T(one_interrupt_can_name_all_waiters),
        T(an_unlock_waits_for_the_transaction_of_an_aborted_change),
        T(a_mount_that_ends_keeps_its_locks_until_its_changes_are_stored))
