@@ -110,19 +110,24 @@ static int add_worker(struct relay *r)
 static bool replace_reader(struct relay *r)
 {
     if (!r->resting)
-        return r->threads.length < RELAY_THREADS && add_worker(r) == 0;
+        return r->threads.length < r->threads_max && add_worker(r) == 0;
     pthread_cond_signal(&r->wanted);
     return true;
 }
 
-/* The node has the usual limits. This one keeps threads and descriptors for the unlock, also where
- * those are short. Each thread has a descriptor. */
-static unsigned most_waiters(void)
+/* Each has a descriptor, and connections need some, too. */
+static unsigned most_threads(void)
 {
     struct rlimit files = {.rlim_cur = RLIM_INFINITY};
 
     (void)getrlimit(RLIMIT_NOFILE, &files);
-    return (unsigned)MIN(files.rlim_cur, RELAY_THREADS) * 3 / 4;
+    return (unsigned)MIN(files.rlim_cur / 4 * 3, RELAY_THREADS);
+}
+
+/* The node has the usual limits. This one keeps threads for the unlock where they are short. */
+static bool has_too_many_waiters(const struct relay *r, bool has_reader)
+{
+    return r->waiters > r->threads_max * 7 / 8 || (!has_reader && r->waiters == r->threads.length);
 }
 
 /* The lock is held, but not while it is served. */
@@ -152,7 +157,7 @@ static void take_request(struct worker *w)
     const bool has_reader = r->readers > 0 || replace_reader(r);
     const bool waits = w->ask.waits;
     r->waiters += waits;
-    const bool is_refused = waits && (r->waiters > r->waiters_max || (!has_reader && r->waiters == r->threads.length));
+    const bool is_refused = waits && has_too_many_waiters(r, has_reader);
     pthread_mutex_unlock(&r->lock);
     slot_await_unlocks();
     if (is_refused)
@@ -228,7 +233,7 @@ int relay_create(struct client *client, struct saved *saved, bool debug, struct 
     r->unsynced = relay_unsynced_create(r->nodes, saved);
     r->barrier = relay_barrier_create(r->unsynced);
     r->debug = debug;
-    r->waiters_max = most_waiters();
+    r->threads_max = most_threads();
     r->forgets = g_array_new(FALSE, FALSE, sizeof(struct fuse_forget_one));
     g_queue_init(&r->threads);
     pthread_mutex_init(&r->lock, NULL);

@@ -15,7 +15,7 @@
 
 #include "cluster/client/client.h"
 
-#define RELAY_THREADS 1000 /* fewer may wait for locks */
+#define RELAY_THREADS 1000 /* fewer if descriptors are short */
 
 struct relay;
 struct evictor;

@@ -31,6 +31,7 @@ struct relay {
     struct slots *slots;
     uint64_t features; /* the flags of the reply to INIT */
     bool debug;
+    unsigned threads_max;
     int over;       /* eventfd: the kernel has unmounted */
     sigset_t usual; /* the main thread's, while it waits */
 
@@ -39,7 +40,7 @@ struct relay {
     pthread_cond_t changed; /* for the watch, and for the end */
     GQueue threads;         /* struct worker */
     unsigned readers, resting;
-    unsigned waiters, waiters_max; /* threads that wait for a file lock */
+    unsigned waiters; /* threads that wait for a file lock */
     struct heap_trim trim;
     bool ending;
     GArray *forgets; /* struct fuse_forget_one, which wait for company */

@@ -53,7 +53,7 @@ static void look_at(struct worker *w, GArray *due)
                                      .unbounded = w->ask.waits,
                                      .interrupted = w->interrupted || r->ending,
                                      .unread =
-                                         r->threads.length >= RELAY_THREADS && r->readers == 0,
+                                         r->threads.length >= r->threads_max && r->readers == 0,
                                      .unmounting = r->ending};
     const enum verdict verdict = interrupt_judge(&wait);
 

@@ -1,0 +1,59 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/guest fs/fuse
+# As many wait for a lock on a guest as on other mounts. They outlast a restart and a handover, and never block the unlock.
+. "$(dirname "$0")/lib.sh"
+. "$top/tests/lib/restart.sh"
+[ "$(id -u)" = 0 ] || skip "only root can act as two users"
+ulimit -S -n 4096 || skip "too few descriptors"
+cluster_start 3
+cluster_mount "$T/kv" && : >kv/lock || fail "mount"
+mount_kind guest
+
+# ask UID THREADS: each thread adds "locked" or its error to the file `results`.
+cat >ask.py <<'PY'
+import errno, fcntl, os, sys, threading
+def ask(fd):
+    try:
+        fcntl.flock(fd, fcntl.LOCK_SH)
+        os.write(1, b"locked\n")
+    except OSError as e:
+        os.write(1, errno.errorcode[e.errno].encode() + b"\n")
+    os.close(fd)
+files = [os.open("guest/lock", os.O_RDONLY) for _ in range(int(sys.argv[2]))]
+os.setuid(int(sys.argv[1]))
+for fd in files:
+    threading.Thread(target=ask, args=(fd,)).start()
+PY
+ask() {
+    python3 ask.py "$@" >>results 3<&- &
+    kill_at_end $!
+}
+has() { [ "$(grep -c "$2" results)" -ge "$1" ]; }
+await() { wait_for 90 has "$@" || fail "expected $*, got: $(sort results | uniq -c)"; }
+
+say "500 of one user wait, and 600 in all"
+exec 3<kv/lock && flock 3 || fail "lock"
+ask 1000 510
+await 10 ENOLCK
+ask 1001 110
+await 20 ENOLCK
+
+say "they go on waiting after a restart of the mount, and on the next node"
+upgrade "$T/guest"
+first=$(sed -n 's/.*served by=n\([0-9]\).*/\1/p' guest.log | tail -n 1)
+ctl node drain "n$first" >/dev/null && wait_for 60 grep -q "instead=n$first" guest.log || fail "drain"
+same "$(wc -l <results)" 20 "the requests that have ended"
+flock -u 3
+await 600 locked
+
+say "a mount with few descriptors keeps some for the unlock"
+prlimit --pid "$(mount_pid "$T/guest")" --nofile=256 || fail "prlimit"
+crash "$T/guest"
+: >results
+exec 3<guest/lock && flock 3 || fail "lock"
+ask 1000 280
+await 112 ENOLCK
+flock -u 3 || fail "unlock"
+await 168 locked
+exec 3<&-
