@@ -10,10 +10,7 @@
  *
  * The node cannot tell which of the older requests were abandoned. The mount resends the rest.
  */
-#include "cluster/base/thread.h"
 #include "fs/guest/impl.h"
-
-#define CANCEL_POLL_MS 50
 
 static bool waits_for_lock(const struct op *r)
 {
@@ -88,13 +85,8 @@ int fence_pass(struct op *r)
     pthread_mutex_lock(&g->all->lock);
     if (!g->has_generation || (generation != g->generation && !is_stale(r)))
         advance(g, generation);
-    while (rc == 0 && !is_stale(r) && !may_overtake(r) && follows_stale_change(r)) {
-        g->all->fenced++;
-        cond_wait_until(&g->all->op_ended, &g->all->lock, clock_deadline(CANCEL_POLL_MS));
-        g->all->fenced--;
-        if (op_is_cancelled(r))
-            rc = -EINTR;
-    }
+    while (rc == 0 && !is_stale(r) && !may_overtake(r) && follows_stale_change(r))
+        rc = op_await_others(r);
     if (is_stale(r) && !may_be_late(r))
         rc = -GUEST_FENCED;
     pthread_mutex_unlock(&g->all->lock);

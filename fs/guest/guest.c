@@ -2,7 +2,10 @@
 /* The table of guest mounts, and the dispatch of their requests. */
 #include <poll.h>
 #include "cluster/base/clock.h"
+#include "cluster/base/thread.h"
 #include "fs/guest/impl.h"
+
+#define CANCEL_POLL_MS 50
 
 static void on_evict(void *ctx, const fs_ino *inos, size_t n)
 {
@@ -134,6 +137,16 @@ bool op_is_cancelled(const struct op *r)
     return r->cancels && poll(&p, 1, 0) > 0;
 }
 
+int op_await_others(struct op *r)
+{
+    struct guests *all = r->guest->all;
+
+    all->fenced++;
+    cond_wait_until(&all->op_ended, &all->lock, clock_deadline(CANCEL_POLL_MS));
+    all->fenced--;
+    return op_is_cancelled(r) ? -EINTR : 0;
+}
+
 static void op_end(struct op *r)
 {
     struct guests *all = r->guest->all;
@@ -228,6 +241,7 @@ static int execute(struct op *r)
         rc = binding_run(r);
     if (rc == -EINTR && ((r->kind->flags & OP_CHANGES) || r->head.opcode == FUSE_OPEN))
         r->guest->aborts++;
+    links_end_request(r);
     return rc == -EINTR && fence_has_cancelled(r) ? -GUEST_FENCED : rc;
 }
 
@@ -371,7 +385,8 @@ int op_interrupt(struct op *r)
     for (guint i = 0; i < all->running->len; i++) {
         struct op *other = all->running->pdata[i];
         const uint64_t unique = r->in.interrupt.unique;
-        const bool is_meant = unique == GUEST_ALL_WAITERS ? other->is_waiter : other->head.unique == unique;
+        const bool is_meant =
+            unique == GUEST_ALL_WAITERS ? other->is_waiter : other->head.unique == unique;
         if (other->guest == r->guest && is_meant && other->cancels && other != r)
             client_cancel_fire(&other->cancel);
     }

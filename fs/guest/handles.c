@@ -113,6 +113,20 @@ static bool allows(const struct handle *h, int access)
     return access == O_PATH || (access == O_RDONLY ? mode != O_WRONLY : mode != O_RDONLY);
 }
 
+bool handles_can_write(struct guest *g, fs_ino ino)
+{
+    GHashTableIter all;
+    gpointer h;
+    bool can = false;
+
+    pthread_mutex_lock(&g->all->lock);
+    g_hash_table_iter_init(&all, g->handles);
+    while (!can && g_hash_table_iter_next(&all, NULL, &h))
+        can = ((const struct handle *)h)->ino == ino && allows(h, O_WRONLY);
+    pthread_mutex_unlock(&g->all->lock);
+    return can;
+}
+
 int handle_find(struct op *r, uint64_t number, int access, struct handle **ret)
 {
     struct guest *g = r->guest;

@@ -20,8 +20,10 @@ static void hand_over(struct op *r, struct handle *h)
     if (h->file && (handle_sync(r, h) < 0 || has_failed))
         return;
     const struct location at = inode_location(r->guest, h->ino);
+    /* The whole mount would wait for the search for a detached file. A reader reopens it later. */
+    const bool moves = !locks_held(r->guest, h->ino) && !links_is_detached(r->guest, h->ino);
     const struct guest_open_file file = {.handle = h->number,
-                                         .ino = locks_held(r->guest, h->ino) ? 0 : h->ino,
+                                         .ino = moves ? h->ino : 0,
                                          .dir = at.dir,
                                          .flags = guest_flags_encode((uint32_t)h->flags),
                                          .name_len = (uint32_t)strlen(at.name)};

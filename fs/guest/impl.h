@@ -33,8 +33,8 @@ struct guests {
     struct rng rng;
     unsigned handles, waiting;
     bool cancelled, closing;
-    pthread_cond_t op_ended;
-    unsigned fenced; /* requests that wait for that */
+    pthread_cond_t op_ended; /* or has given up a claim */
+    unsigned fenced;         /* requests that wait for that */
 };
 
 /* One mount. */
@@ -56,9 +56,11 @@ struct guest {
     uint64_t lru_clock;         /* a clock for LRU: ticks with each use of an inode */
     GHashTable *handles;        /* struct handle */
     uint64_t last_handle;
+    GHashTable *links; /* links.c */
+    unsigned exclusive_claims;
     struct lock_owners *lockers;
-    GHashTable *held;        /* locks.c */
-    _Atomic uint64_t aborts; /* counts the changes that have ended with -EINTR */
+    GHashTable *held;          /* locks.c */
+    _Atomic uint64_t aborts;   /* counts the changes that have ended with -EINTR */
     struct siphash_key owners; /* maps lock owners to ids that no other mount has */
 };
 
@@ -92,6 +94,13 @@ union op_args { /* the fixed part of a request */
     struct guest_settle_in settle;
 };
 
+/* A request's hold on a file (claims.c). */
+struct claim {
+    fs_ino ino;
+    bool exclusive;
+};
+#define NO_CLAIM ((struct claim){0})
+
 /* One request, on its thread's stack. */
 struct op {
     const struct op_kind *kind; /* NULL: it is not known */
@@ -110,6 +119,7 @@ struct op {
     struct volume_caller who;
     uint64_t ticket;                      /* guests.lock: of the binding that it runs under, or 0 */
     struct guest_file_state before_write; /* of a WRITE that has succeeded */
+    struct claim claim;                   /* guests.lock; only its own thread changes it */
     struct enc *answer;
     struct client_cancel cancel;
     bool cancels;   /* `cancel` is initialized */
@@ -146,6 +156,15 @@ void guest_unref(struct guest *g);
  * running requests. The caller drops the list's reference. */
 void guest_end(struct guest *g);
 bool op_is_cancelled(const struct op *r);
+/* With the lock held: waits briefly for op_ended. -EINTR: the request is cancelled. */
+NODISCARD int op_await_others(struct op *r);
+
+/* --- claims.c --- */
+
+/* Gives up the request's claim, and waits for this one. -EINTR: it has none. */
+NODISCARD int claim_take(struct op *r, struct claim claim);
+/* to: NO_CLAIM, or a shared one on the same file. Never waits. */
+void claim_lower(struct op *r, struct claim to);
 
 /* --- fence.c --- */
 
@@ -188,6 +207,7 @@ struct location {
     char name[FS_NAME_MAX + 1];
 };
 struct location location_of(fs_ino dir, const char *name); /* name NULL: none */
+bool location_equal(const struct location *a, const struct location *b);
 
 void inodes_init(struct guest *g);
 void inodes_free(struct guest *g);
@@ -202,7 +222,8 @@ struct location inode_location(struct guest *g, fs_ino ino);
 /* Prepends the names by which the mount came from `top` to `dir`. False: not all are known, or fit. */
 bool inode_prepend_path(struct guest *g, fs_ino top, fs_ino dir, struct path_builder *b);
 bool inode_is_open(struct guest *g, fs_ino ino);
-uint64_t inode_opening(struct guest *g, fs_ino ino); /* as in guest_file_state */
+bool inode_has_handles(const struct guest *g, fs_ino ino); /* the same with the lock held */
+uint64_t inode_opening(struct guest *g, fs_ino ino);       /* as in guest_file_state */
 void inode_forget(struct guest *g, uint64_t nodeid, uint64_t lookups);
 void inode_opened(struct guest *g, fs_ino ino); /* with the lock held, both */
 void inode_closed(struct guest *g, fs_ino ino);
@@ -213,15 +234,44 @@ void inodes_take_evictions(struct guest *g, struct enc *ret);
 /* Closes open files that have left the guest's directory, so that their locks do not wait for a request. */
 void inodes_sweep(struct op *r, uint64_t now_ns);
 
+/* --- links.c --- */
+
+GHashTable *links_create_table(void);
+/* With the lock held, both: an open file has had this name; its last handle is closed. */
+void links_remember(struct guest *g, fs_ino ino, const struct location *at);
+void links_forget(struct guest *g, fs_ino ino);
+/* Whether the mount has removed the last name that it knows of an open file which has others. */
+bool links_is_detached(struct guest *g, fs_ino ino);
+/* subtree_check for an open file. -ENOENT: it is detached, and the request would link it. A request
+ * that changes the file keeps a claim until links_end_request. */
+NODISCARD int links_check(struct op *r, fs_ino ino, struct location *at, struct volume_attr *ret);
+void links_end_request(struct op *r);
+
+struct link_removal {
+    struct location at;
+    uint32_t nlink; /* before it; 0: the name is not one of several links */
+};
+/* These enclose an unlink of this name, or a rename over it. -EINTR. */
+NODISCARD int links_removal_begin(struct op *r, fs_ino dir, const char *name,
+                                  struct link_removal *ret);
+void links_removal_end(struct op *r, const struct link_removal *removal, int result);
+
 /* --- subtree.c --- */
+
+enum { INSIDE, OUTSIDE };
 
 /* The guest's directory by its path, without following symlinks. */
 NODISCARD int subtree_root(struct op *r, fs_ino *ret);
-/* 0: the inode is below it, or was removed there; 1: it is not; or an errno. seen: the mount has
+/* INSIDE: the inode is below it, or was removed there; OUTSIDE; or an errno. seen: the mount has
  * reached it before, so search permission on the path is not required. *at: in, where a file is
  * expected; out, where it is. */
 NODISCARD int subtree_check(struct op *r, fs_ino ino, bool seen, struct location *at,
                             struct volume_attr *ret);
+/* The same without a search, for a file that the mount has seen. -ENOENT: this name does not decide it. */
+NODISCARD int subtree_check_name(struct op *r, fs_ino ino, const struct location *at,
+                                 struct volume_attr *ret);
+/* The request's further searches read at most so many directory entries. */
+void subtree_limit_search(struct op *r, long entries);
 /* Whether a name is hidden from guests. */
 bool name_hidden(fs_ino dir, const char *name);
 
@@ -257,6 +307,7 @@ NODISCARD int handle_add(struct op *r, fs_ino ino, int flags, struct volume_file
                          uint64_t *number);
 /* All open handles. The array holds a reference on each. */
 GPtrArray *handles_list(struct guest *g);
+bool handles_can_write(struct guest *g, fs_ino ino); /* whether any of this file can */
 /* Closes it and releases its locks, as RELEASE does. */
 void handle_close(struct op *r, uint64_t number);
 /* Finds a handle of the request's inode and takes a reference. -EIO: it was lost or never existed; locks_lost.

@@ -37,6 +37,11 @@ struct location location_of(fs_ino dir, const char *name)
     return at;
 }
 
+bool location_equal(const struct location *a, const struct location *b)
+{
+    return a->dir == b->dir && strcmp(a->name, b->name) == 0;
+}
+
 static void guest_inode_destroy(gpointer p)
 {
     struct guest_inode *k = p;
@@ -48,6 +53,7 @@ static void guest_inode_destroy(gpointer p)
 void inodes_init(struct guest *g)
 {
     g->inodes = g_hash_table_new_full(ino_hash, g_int64_equal, NULL, guest_inode_destroy);
+    g->links = links_create_table();
 }
 
 /* For g_hash_table_foreach_remove. */
@@ -72,6 +78,7 @@ void inodes_free(struct guest *g)
 {
     g_hash_table_foreach_remove(g->inodes, drop, g);
     g_hash_table_unref(g->inodes);
+    g_hash_table_unref(g->links);
 }
 
 static struct guest_inode *find(struct guest *g, fs_ino ino)
@@ -121,6 +128,11 @@ static void add(struct guest *g, const struct volume_attr *a, const struct locat
     k->removed = a->nlink == 0;
     k->data_version = a->data_version;
     k->lookups++;
+    if (k->opens > 0 && a->nlink > 1) {
+        const struct location was = file_location(k);
+        if (was.dir && !location_equal(&was, at))
+            links_remember(g, k->ino, &was);
+    }
     set_location(k, at);
     pthread_mutex_unlock(&g->all->lock);
 }
@@ -178,6 +190,13 @@ bool inode_is_open(struct guest *g, fs_ino ino)
     return inode_opening(g, ino) != 0;
 }
 
+bool inode_has_handles(const struct guest *g, fs_ino ino)
+{
+    const struct guest_inode *k = g_hash_table_lookup(g->inodes, &ino);
+
+    return k && k->opens > 0;
+}
+
 static void drop_unused(struct guest *g, struct guest_inode *k)
 {
     if (k->lookups == 0 && k->opens == 0) {
@@ -210,7 +229,8 @@ void inode_closed(struct guest *g, fs_ino ino)
     struct guest_inode *k = g_hash_table_lookup(g->inodes, &ino);
 
     if (k && k->opens > 0) {
-        k->opens--;
+        if (--k->opens == 0)
+            links_forget(g, ino);
         drop_unused(g, k);
     }
 }
@@ -249,7 +269,7 @@ static bool record(struct guest *g, fs_ino ino, const struct location *was,
     bool inside = a && (a->nlink > 0 || (k && was_removed_inside(k, a)));
     /* Store the result only if no lookup or rename has updated the location meanwhile. */
     const struct location now = file_location(k);
-    if (k && now.dir == was->dir && strcmp(now.name, was->name) == 0) {
+    if (k && location_equal(&now, was)) {
         set_location(k, is);
         k->outside = !inside && !k->is_directory;
         k->removed = inside && a->nlink == 0;
@@ -267,6 +287,7 @@ static int check(struct op *r, fs_ino ino)
     pthread_mutex_lock(&g->all->lock);
     const struct guest_inode *k = find(g, ino);
     const bool seen = k != NULL, outside = k && k->outside;
+    const bool is_open_file = k && k->opens > 0 && !k->is_directory && !k->removed;
     const struct location was = file_location(k);
     pthread_mutex_unlock(&g->all->lock);
     if (!seen)
@@ -274,7 +295,7 @@ static int check(struct op *r, fs_ino ino)
     if (outside)
         return -ESTALE;
     struct location is = was;
-    int rc = subtree_check(r, ino, true, &is, &a);
+    int rc = is_open_file ? links_check(r, ino, &is, &a) : subtree_check(r, ino, true, &is, &a);
     if (rc < 0)
         return rc;
     return record(g, ino, &was, &is, rc == 0 ? &a : NULL) ? 0 : -ESTALE;

@@ -128,8 +128,13 @@ static int remove_name(struct op *r, int (*remove)(struct volume *v, fs_ino dir,
     if (rc == 0 && name_hidden(r->ino, r->name))
         rc = -ENOENT;
     op_take_verdict(r, CAP_FOWNER, true); /* for the sticky bit */
+    struct link_removal removal;
     if (rc == 0)
-        rc = remove(r->volume, r->ino, r->name, &r->who);
+        rc = links_removal_begin(r, r->ino, r->name, &removal);
+    if (rc)
+        return rc;
+    rc = remove(r->volume, r->ino, r->name, &r->who);
+    links_removal_end(r, &removal, rc);
     if (rc == 0)
         observe_removal(r, r->head.opcode == FUSE_RMDIR ? REMOVED_DIRECTORY : REMOVED_FILE, 0);
     return rc;
@@ -255,9 +260,14 @@ static int move(struct op *r, uint64_t new_dir, unsigned flags)
     if (rc == 0 && (flags & RENAME_EXCHANGE))
         rc = find_movable(r, to, r->other, r->ino, &exchanged);
     op_take_verdict(r, CAP_FOWNER, true); /* for the sticky bit */
-    if (rc == 0)
-        rc = rename_recorded(r->volume, r->ino, r->name, to, r->other, flags, &r->who,
-                             &(struct rename_attempt){0});
+    struct link_removal replaced = {0};
+    if (rc == 0 && !(flags & (RENAME_EXCHANGE | RENAME_NOREPLACE)))
+        rc = links_removal_begin(r, to, r->other, &replaced);
+    if (rc)
+        return rc;
+    rc = rename_recorded(r->volume, r->ino, r->name, to, r->other, flags, &r->who,
+                         &(struct rename_attempt){0});
+    links_removal_end(r, &replaced, rc);
     if (rc)
         return rc;
     observe_removal(r, exchanged ? REMOVED_EXCHANGED : REMOVED_RENAMED, to);

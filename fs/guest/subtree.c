@@ -16,8 +16,6 @@
 #define DIRECTORY_COST 10     /* in entries: reading one is a request to the cluster */
 #define SEARCHES_MAX   3      /* for a file that keeps changing */
 
-enum { INSIDE, OUTSIDE };
-
 static const char *const hidden[] = {"jobs", ".raftfs"};
 
 bool name_hidden(fs_ino dir, const char *name)
@@ -186,6 +184,16 @@ static int check_name(struct op *r, fs_ino ino, bool seen, const struct location
         return rc && !is_missing(rc) ? rc : -ENOENT;
     rc = check_parent(r, at->dir, seen);
     return rc == OUTSIDE && ret->nlink > 1 ? -ENOENT : rc;
+}
+
+int subtree_check_name(struct op *r, fs_ino ino, const struct location *at, struct volume_attr *ret)
+{
+    return check_name(r, ino, true, at, ret);
+}
+
+void subtree_limit_search(struct op *r, long entries)
+{
+    r->searched = MAX(r->searched, SEARCH_ENTRIES - entries);
 }
 
 int subtree_check(struct op *r, fs_ino ino, bool seen, struct location *at, struct volume_attr *ret)

@@ -7,8 +7,8 @@
 #include "cluster/base/log.h"
 #include "fs/guest/impl.h"
 
-#define DESCRIPTOR_SHARE 4  /* a node that runs out of descriptors exits */
-#define RESERVE_SHARE    9  /* the last ninth of the places is for mounts with few waiters: */
+#define DESCRIPTOR_SHARE 4 /* a node that runs out of descriptors exits */
+#define RESERVE_SHARE    9 /* the last ninth of the places is for mounts with few waiters: */
 #define FEW              64
 
 struct waiter_limits guests_waiter_limits(void)
