@@ -248,6 +248,16 @@ static int may_rename(struct op *r, fs_ino to)
     return rc == 0 && name_hidden(to, r->other) ? -EPERM : rc;
 }
 
+static void record_move(struct op *r, fs_ino to, fs_ino moved, fs_ino exchanged)
+{
+    const struct location source = location_of(r->ino, r->name), target = location_of(to, r->other);
+
+    observe_removal(r, exchanged ? REMOVED_EXCHANGED : REMOVED_RENAMED, to);
+    inode_moved(r->guest, moved, &target);
+    if (exchanged)
+        inode_moved(r->guest, exchanged, &source);
+}
+
 static int move(struct op *r, uint64_t new_dir, unsigned flags)
 {
     fs_ino to, moved, exchanged = 0;
@@ -267,15 +277,10 @@ static int move(struct op *r, uint64_t new_dir, unsigned flags)
         return rc;
     rc = rename_recorded(r->volume, r->ino, r->name, to, r->other, flags, &r->who,
                          &(struct rename_attempt){0});
+    if (rc == 0)
+        record_move(r, to, moved, exchanged);
     links_removal_end(r, &replaced, rc);
-    if (rc)
-        return rc;
-    observe_removal(r, exchanged ? REMOVED_EXCHANGED : REMOVED_RENAMED, to);
-    const struct location source = location_of(r->ino, r->name), target = location_of(to, r->other);
-    inode_moved(r->guest, moved, &target);
-    if (exchanged)
-        inode_moved(r->guest, exchanged, &source);
-    return 0;
+    return rc;
 }
 
 int op_rename(struct op *r)
