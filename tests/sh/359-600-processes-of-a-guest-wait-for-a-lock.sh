@@ -5,7 +5,7 @@
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/restart.sh"
 [ "$(id -u)" = 0 ] || skip "only root can act as two users"
-ulimit -S -n 4096 || skip "too few descriptors"
+prlimit --pid $$ --nofile=4096: || skip "too few descriptors"
 cluster_start 3
 cluster_mount "$T/kv" || fail "mount"
 mount_kind guest
