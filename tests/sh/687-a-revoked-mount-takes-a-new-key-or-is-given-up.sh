@@ -2,6 +2,10 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: cluster/ctl fs/fuse
 # The advice that `cert revoke` and umount(8) give about a revoked mount works.
+# umount does not wait while another test's mount namespace has a copy of the mount.
+if [ -z "${OWN_MOUNTS:-}" ] && unshare -m true 2>/dev/null; then
+    OWN_MOUNTS=1 exec sh "$(dirname "$0")/../lib/own_mounts.sh" sh "$0"
+fi
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/directories.sh"
 need_fuse
