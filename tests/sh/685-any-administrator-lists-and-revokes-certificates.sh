@@ -47,6 +47,13 @@ ops cert add pair && key=$(key_of pair) && ops cert revoke pair || fail "revoke 
 for verb in revoke replace; do expect_fail ops cert $verb pair -- "keys: $key"; done
 has_access cluster pair || fail "the namesake was revoked"
 
+say "cert add does not reuse a revoked file, and its advice works"
+add machine-n2
+key=$(key_of machine-n2) && ops cert revoke "$key" || fail "revoke machine-n2"
+expect_fail ctl cert add machine-n2 -- "cert revoke $key"
+expect_fail ctl cert add laptop --ssh=127.0.0.1 -- "laptop.crt is revoked"
+ctl cert revoke "$key" && add machine-n2 && has_access cluster machine-n2 || fail "no new key"
+
 say "the only one of a name is replaced without its file"
 add single
 ops cert replace single && has_access second single && is_locked_out cluster single || fail "replace single"
