@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tier: long. Folders: fs/fuse
 # A job leaves it to the exit to close its output, and the flush takes longer than an exit waits without progress.
-# Another mount then has all of it.
+# Another mount then has all of it. The same holds if the exit first closes a locked file, whose unlock waits for that flush.
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/restart.sh"
 . "$top/tests/lib/namespaces.sh"
@@ -22,10 +22,14 @@ mount_in() { # NAMESPACE DIR CERTIFICATE OPTION
 job() { # DIR BYTES SLOW_NAMESPACE RATE
     say "$1: $2 bytes at $4"
     tc -n "$net_tag.$3" qdisc add dev eth0 root tbf rate "$4" burst 4k latency 100ms || skip "no tbf"
-    python3 -c 'import os, sys; os.write(os.open(sys.argv[1], os.O_WRONLY | os.O_CREAT), os.urandom(int(sys.argv[2])))' \
-        "$1/$1" "$2" || fail "the job"
-    same "$(wc -c <"near/$1")" "$2" "the output"
-    ! grep "no longer waits" "$1.log" || fail "the job was let go"
+    for lock in local.lock "$1/lock"; do
+        python3 -c 'import fcntl, os, sys
+lock, output = (os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC) for path in sys.argv[1:3])
+fcntl.lockf(lock, fcntl.LOCK_EX)
+os.write(output, os.urandom(int(sys.argv[3])))' "$lock" "$1/$1" "$2" || fail "the job"
+        same "$(wc -c <"near/$1")" "$2" "the output"
+        ! grep "no longer waits" "$1.log" || fail "the job was let go"
+    done
     tc -n "$net_tag.$3" qdisc del dev eth0 root || fail "tc"
 }
 mount_in "$leads" near client rw
