@@ -27,6 +27,8 @@ WRONG = 'gave a wrong result'
 LOCKED_OUT = "kept root's jobs from root's private results"
 EXPOSED = 'showed all users a result that was published in a closed directory'
 TWICE = 'stored a private result twice'
+NO_RESUME = 'could not resume a batch, or not with a higher limit'
+DROPPED = 'dropped the results of deleted inputs in a resume'
 # The release could be right.
 WARNS = 'refused a mistake that cannot be told from a right job, and now gets a warning'
 ONE_ORDER = "gave a command each file's own order, for which there is skip-lines"
@@ -80,6 +82,18 @@ def storage(job):
 
 def seen_by_others(job):
     return 'open' if (job / 'out').stat().st_mode & 0o077 else 'closed', ''
+
+
+def resumed(spec, want, change=lambda file: None, limits='', **named):
+    """A batch of three files with a bad second one. `change` gets the first one before the resume."""
+    def resume(job):
+        change(job.parents[1] / job.name / 'a')
+        try:
+            (job / 'ctl').write_text(f'resume {limits}\n')
+        except OSError:
+            return FAILS, job.with_name('last-error').read_text('utf-8')
+        return outcome(job)
+    return items({'a': '1\n', 'b': 'x\n', 'c': '3\n'}, spec + ' / tries: 1', want, fifth=NO_RESUME, then=resume, **named)
 
 
 WRITTEN = [
@@ -166,6 +180,12 @@ WRITTEN = [
     items({'a': '6\nx\n'}, 'line / skip-bad: 1 / tries: 2 / map: factor "$1"', '6: 2 3\n'),
     items({'a': 'x y\n', 'b': 'z\n'}, 'file / skip-bad: 3 / map: wc -w <"$1" / then: / reduce: @sort -n / output: %.home/out',
           '1\n2\n'),
+    # Resumed batches.
+    resumed('file / skip-bad: 1 / map: grep -v x "$1" >"$2"', 'a: 1\nc: 3\n', os.unlink, sixth=DROPPED),
+    resumed('file / skip-bad: 1 / map: grep -v x "$1" >"$2"', 'c: 3\nd: 1\n', lambda a: a.rename(a.with_name('d'))),
+    resumed('file / skip-bad: 1 / every: 1h / map: grep -v x "$1"', '3\n', os.unlink),
+    resumed('line / skip-bad: 1 / map: factor "$1"', '3: 3\n', os.unlink),
+    resumed('file / map: grep -v x "$1"', '1\n3\n', limits='skip-bad: 1', sixth=NO_RESUME),
     # Incremental jobs with their output inside their input.
     items({'a': 'x\n'}, 'file / map: tr x y <"$1" >"$2.txt" / every: 1h / output: %/made', 'a.txt: y\n'),
     Case({'a': 'x\nx\n'}, 'reduce: @count / every: 1h / output: %/counts', 'x\t2\n'),
@@ -275,7 +295,7 @@ def compare(case, commits, outcomes, allowed):
         yield f'expected the message {case.says!r}, got {said!r}'
     for release, (theirs, why) in zip(commits, releases):
         reason = {'8a6a4542': case.third, '5368616e': case.fourth, '6b41d847': case.fifth, 'bffc5595': case.sixth}.get(release)
-        only_refusal = reason in (GUESSED, SUSPECTED, NEW_KEY, WARNS, LOCKED_OUT)
+        only_refusal = reason in (GUESSED, SUSPECTED, NEW_KEY, WARNS, LOCKED_OUT, NO_RESUME)
         if theirs != got and reason and (theirs == FAILS or not only_refusal):
             allowed[f'{release} {reason}'].append(case.spec)
         elif theirs != got:

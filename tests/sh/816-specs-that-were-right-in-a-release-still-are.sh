@@ -19,5 +19,6 @@ for release in $(releases_from 6); do
     set -- "$@" "$release"
 done
 embedded_mount "$T/mnt" || fail "mount"
+await_level store
 await_key mnt 'each: file'
 python3 "$top/tests/lib/released_specs.py" "$RAFTFS_SEED" "$(by_tier 16 500)" "$@" mnt || fail "the specs above"
