@@ -15,7 +15,7 @@ executable('raftfs',
   'kcache/node_names.c', 'kcache/notify.c', 'kcache/page_cache.c', 'kcache/read_order.c',
   'kcache/revalidator.c',
   'base/caller.c', 'base/caller_privilege.c', 'base/caller_process.c', 'base/heap_trim.c', 'base/interrupt.c',
-  'base/slots.c', 'base/threads.c', 'base/unlock_barrier.c',
+  'base/held_locks.c', 'base/slots.c', 'base/threads.c', 'base/unlock_barrier.c',
   include_directories: root, implicit_include_directories: false,
   dependencies: [fs_dep, mr_dep, backup_stream_dep, setup_dep, survey_dep, client_dep, http_dep, base_dep, version_dep, fuse, libmount, threads],
   install: true)

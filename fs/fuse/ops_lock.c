@@ -7,6 +7,7 @@
 #include <sys/file.h>
 #include "cluster/base/log.h"
 #include "fs/data/data.h"
+#include "fs/fuse/base/held_locks.h"
 #include "fs/fuse/handles.h"
 #include "fs/lock/lock.h"
 #include "fs/fuse/base/slots.h"
@@ -17,7 +18,7 @@ static bool is_stored(void *volume, uint64_t ino)
                                        : !inode_has_buffers(volume, ino);
 }
 
-/* Does what the writer's close would have done. The file's handles report a failure. */
+/* The file's handles report a failure. */
 static int store(void *request, uint64_t ino, uint64_t handle UNUSED)
 {
     struct request *r = request;
@@ -26,7 +27,9 @@ static int store(void *request, uint64_t ino, uint64_t handle UNUSED)
         return volume_await_abandoned(r->d->volume);
     struct vnode *vn CLEANUP(vnode_put) = vnode_get(r->d->volume, ino);
     struct vnode *own = request_flushes(r, vn);
-    const int err = vnode_flush(vn, FLUSH_CLOSE);
+    int err = vnode_flush(vn, FLUSH_SYNC);
+    if (err == 0 && rollback_is_empty(vn)) /* on a full disk, a rewrite waits for a close */
+        err = vnode_flush(vn, FLUSH_CLOSE);
     (void)request_flushes(r, own);
     return err == -EINTR ? err : 0;
 }
@@ -47,7 +50,8 @@ int locks_closed(struct request *r, fuse_ino_t ino, const struct fuse_file_info 
     slot_owe_unlock(true);
     (void)lock_owners_set(r->d->lock_owners, ino, &unlock, 0);
     volume_thread_cancel(NULL);
-    int err = barrier_wait(&r->barrier, r) ?: volume_setlk(r->d->volume, ino, &unlock, false);
+    int err =
+        barrier_wait(&r->barrier, r) < 0 ? 0 : volume_setlk(r->d->volume, ino, &unlock, false);
     slot_owe_unlock(false);
     volume_thread_cancel(r->cancel);
     return err;
@@ -100,8 +104,7 @@ static void set_lock(fuse_req_t req, fuse_ino_t ino, const struct fuse_file_info
     int err = -ENOLCK;
 
     request_begin(&r, req);
-    const struct fuse_lk_in *in = (const void *)(channel_request() + 1);
-    lock->pid = in->lk.pid; /* libfuse tells no pid for an flock */
+    lock->pid = request_lock(channel_request())->lk.pid; /* libfuse tells no pid for an flock */
     if (!unlock)
         (void)lock_owners_set(r.d->lock_owners, ino, lock, h->record->number);
     r.attempts = true;

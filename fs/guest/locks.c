@@ -79,6 +79,8 @@ static int await_aborted(struct guest *g, fs_ino ino, const struct volume_lock *
     const struct range owner = {.owner = lock->owner, .flock = lock->flock};
     const uint64_t aborts = g->aborts;
 
+    if (lock->type == F_WRLCK && !lock->flock)
+        return 0;
     pthread_mutex_lock(&g->all->lock);
     struct held *h = g_hash_table_lookup(g->held, &ino);
     const bool waits = h && h->aborts < aborts && ranges_have_owner(h->ranges, &owner);

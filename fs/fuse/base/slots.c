@@ -13,6 +13,7 @@
 #include <unistd.h>
 #include "cluster/base/log.h"
 #include "cluster/base/thread.h"
+#include "fs/fuse/base/held_locks.h"
 #include "fs/saved/records.h"
 #include "fs/saved/rename_attempt.h"
 
@@ -88,12 +89,6 @@ static struct rename_attempt *attempt_of(struct saved_request *record)
     if (!is_rename(header_of(record)) || saved_size(record) != size)
         return NULL;
     return (void *)((char *)record + size - sizeof(struct rename_attempt));
-}
-
-static bool takes_lock(const struct fuse_in_header *h)
-{
-    return (h->opcode == FUSE_SETLK || h->opcode == FUSE_SETLKW) &&
-           ((const struct fuse_lk_in *)(const void *)(h + 1))->lk.type != F_UNLCK;
 }
 
 /* A newer libfuse passes some later requests to the handlers of older ones, past the tables that tell changes from
@@ -323,14 +318,9 @@ static void queue_overdue(struct slots *s, struct slot *slot)
 
 static bool is_owed(const struct slots *s, const struct fuse_in_header *lock)
 {
-    const uint64_t owner = ((const struct fuse_lk_in *)(const void *)(lock + 1))->owner;
-
-    for (const GSList *l = s->overdue; l; l = l->next) {
-        const struct fuse_in_header *h = header_of(((const struct slot *)l->data)->record);
-        if (h->nodeid == lock->nodeid &&
-            ((const struct fuse_flush_in *)(const void *)(h + 1))->lock_owner == owner)
+    for (const GSList *l = s->overdue; l; l = l->next)
+        if (requests_share_owner(header_of(((const struct slot *)l->data)->record), lock))
             return true;
-    }
     return false;
 }
 
@@ -339,7 +329,7 @@ void slot_await_unlocks(void)
     const struct fuse_in_header *h = header_of(current->record);
     struct slots *s = current->owner;
 
-    if (!takes_lock(h))
+    if (!request_takes_lock(h))
         return;
     pthread_mutex_lock(&s->lock);
     while (is_owed(s, h))
@@ -358,7 +348,8 @@ static bool must_finish(const struct fuse_in_header *h)
         return true;
     case FUSE_SETLK:
     case FUSE_SETLKW:
-        return !takes_lock(h); /* a guest's node could unlock after the program has locked again */
+        return !request_takes_lock(
+            h); /* a guest's node could unlock after the program has locked again */
     default:
         return !is_repeatable(h);
     }
@@ -434,8 +425,8 @@ static int early_reply(const struct slot *slot, uint64_t waited_ns)
 {
     const struct fuse_in_header *h = header_of(slot->record);
     /* One that was started may have its lock already. Only an outage is a reason to end it without knowing. */
-    const bool waits =
-        h->opcode == FUSE_SETLKW && takes_lock(h) && (!slot->repeated || waited_ns > OUTAGE_NS);
+    const bool waits = h->opcode == FUSE_SETLKW && request_takes_lock(h) &&
+                       (!slot->repeated || waited_ns > OUTAGE_NS);
     const struct caller_wait wait = {.pid = (pid_t)h->pid,
                                      .kind = slot->kind,
                                      .ns = waited_ns,
@@ -536,7 +527,7 @@ static bool is_due(const struct slots *s, struct saved_request *record)
 static struct unfinished_request describe(const struct fuse_in_header *h)
 {
     struct unfinished_request r = {.unique = h->unique,
-                                   .takes_lock = takes_lock(h),
+                                   .takes_lock = request_takes_lock(h),
                                    .fails_fsync = h->opcode == FUSE_FSYNC,
                                    .fails_write = h->opcode == FUSE_WRITE && !is_repeatable(h)};
 

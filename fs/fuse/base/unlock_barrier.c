@@ -2,9 +2,9 @@
 #include "fs/fuse/base/unlock_barrier.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include "cluster/base/thread.h"
 #include "fs/fuse/base/caller.h"
+#include "fs/fuse/base/held_locks.h"
 
 /* Reading /proc costs as much as a delegated unlock. So a writer that was seen alive counts as alive for TRUST_NS,
  * except at the end of a lock that was held for longer than BRIEF_NS. */
@@ -16,17 +16,6 @@ _Static_assert(TRUST_NS < INTERRUPT_PATIENCE_NS, "no process is let go while it 
 #define PRUNE_MIN       64
 #define UNKNOWN_PROCESS UINT32_MAX
 
-enum lock_kind { LOCK_FCNTL, LOCK_FLOCK, LOCK_INHERITED };
-
-/* The locks of one owner on one file. */
-struct holder {
-    enum lock_kind kind;
-    uint64_t owner;
-    uint64_t handle;               /* that it has used last, as in fs/lock/owners.h */
-    uint64_t start, end;           /* around all of them */
-    uint64_t since_ns, granted_ns; /* the first and the last grant */
-};
-
 /* What one process has written through one handle, and has not flushed. */
 struct writer {
     uint64_t ino, handle;
@@ -37,112 +26,17 @@ struct writer {
 struct unlock_barrier {
     const struct barrier_ops *ops;
     void *mount;
-    _Atomic bool is_active; /* `holders` is not empty */
+    _Atomic bool is_active; /* `held` is not empty */
 
     pthread_mutex_t lock; /* guards what follows */
     pthread_cond_t ended; /* a request in `running` has */
-    GHashTable *holders;  /* inode -> GArray of struct holder, never empty */
-    GHashTable *writers;  /* a set of struct writer, by handle and process */
-    unsigned prune_at;    /* so many of these */
-    GQueue running;       /* struct barrier_request: changes, and FLUSHes that unlock */
+    struct held_locks held;
+    GHashTable *writers; /* a set of struct writer, by handle and process */
+    unsigned prune_at;   /* so many of these */
+    GQueue running;      /* struct barrier_request: changes, and FLUSHes that unlock */
 };
 
-/* --- requests --- */
-
-static bool is_setlk(const struct fuse_in_header *h)
-{
-    return h->opcode == FUSE_SETLK || h->opcode == FUSE_SETLKW;
-}
-
-static const struct fuse_lk_in *lock_of(const struct fuse_in_header *h)
-{
-    return (const void *)(h + 1);
-}
-
-static bool takes_lock(const struct fuse_in_header *h)
-{
-    return is_setlk(h) && lock_of(h)->lk.type != F_UNLCK;
-}
-
-/* The arguments of a WRITE, FLUSH, RELEASE and SETLK begin with it. */
-static uint64_t handle_of(const struct fuse_in_header *h)
-{
-    return *(const uint64_t *)(const void *)(h + 1);
-}
-
-/* Of a SETLK or FLUSH, like the next. */
-static enum lock_kind kind_of(const struct fuse_in_header *h)
-{
-    return is_setlk(h) && (lock_of(h)->lk_flags & FUSE_LK_FLOCK) ? LOCK_FLOCK : LOCK_FCNTL;
-}
-
-static uint64_t owner_of(const struct fuse_in_header *h)
-{
-    if (h->opcode == FUSE_FLUSH)
-        return ((const struct fuse_flush_in *)(const void *)(h + 1))->lock_owner;
-    return kind_of(h) == LOCK_FLOCK ? handle_of(h) : lock_of(h)->owner;
-}
-
-/* A read lock may replace a write lock, and the change of an flock begins with its release. */
-static bool may_unlock(const struct fuse_in_header *h)
-{
-    if (is_setlk(h))
-        return lock_of(h)->lk.type != F_WRLCK || kind_of(h) == LOCK_FLOCK;
-    return h->opcode == FUSE_FLUSH || h->opcode == FUSE_RELEASE;
-}
-
-/* --- holders: from here on, static functions need the mutex --- */
-
-/* NULL: there are no more. */
-static struct holder *holder_at(const GArray *holders, guint i)
-{
-    return holders && i < holders->len ? &g_array_index(holders, struct holder, i) : NULL;
-}
-
-static bool names_holder(const struct fuse_in_header *h, const struct holder *l)
-{
-    if (h->opcode == FUSE_RELEASE)
-        return l->handle == handle_of(h);
-    return l->kind == kind_of(h) && l->owner == owner_of(h);
-}
-
-static bool covers_holder(const struct fuse_in_header *h, const struct holder *l)
-{
-    return !is_setlk(h) || (lock_of(h)->lk.start <= l->start && lock_of(h)->lk.end >= l->end);
-}
-
-static void add_holder(struct unlock_barrier *b, uint64_t ino, struct holder new)
-{
-    GArray *holders = g_hash_table_lookup(b->holders, &ino);
-
-    if (!holders) {
-        holders = g_array_new(FALSE, FALSE, sizeof(new));
-        g_hash_table_insert(b->holders, g_memdup2(&ino, sizeof(ino)), holders);
-    }
-    new.since_ns = new.granted_ns = clock_mono_ns();
-    g_array_append_val(holders, new);
-    b->is_active = true;
-}
-
-/* An owner stays if another of its threads has locked meanwhile. */
-static void remove_holders(const struct barrier_request *r)
-{
-    struct unlock_barrier *b = r->barrier;
-    GArray *holders = g_hash_table_lookup(b->holders, &r->h->nodeid);
-
-    for (guint i = holders ? holders->len : 0; i-- > 0;) {
-        const struct holder *l = holder_at(holders, i);
-        if (names_holder(r->h, l) && covers_holder(r->h, l) && l->granted_ns <= r->began_ns)
-            g_array_remove_index_fast(holders, i);
-    }
-    if (!holder_at(holders, 0))
-        g_hash_table_remove(b->holders, &r->h->nodeid);
-    b->is_active = g_hash_table_size(b->holders) > 0;
-    if (!b->is_active)
-        g_hash_table_remove_all(b->writers);
-}
-
-/* --- writers --- */
+/* --- writers: static functions need the mutex --- */
 
 static guint writer_hash(const void *writer)
 {
@@ -190,54 +84,42 @@ struct unlock {
     struct unlock_barrier *b;
     const struct barrier_request *request;
     void *caller;
-    uint32_t closer;     /* the process of a FLUSH, or UNKNOWN_PROCESS */
-    uint64_t since_ns;   /* when its oldest lock was granted; UINT64_MAX: it has none */
-    uint64_t trusted_ns; /* who was alive later counts as alive */
+    uint64_t since_ns;   /* when its oldest lock was granted */
+    uint64_t trusted_ns; /* a process that was alive after that counts as alive */
+    GHashTable *living;  /* the processes that it has found alive; or NULL */
 };
 
-static void find_holders(struct unlock *u)
+static bool is_closer(const struct unlock *u, uint32_t process)
 {
-    const struct fuse_in_header *h = u->request->h;
-    const GArray *holders = g_hash_table_lookup(u->b->holders, &h->nodeid);
-    const uint64_t now = u->request->began_ns;
-    const struct holder *l;
-
-    u->since_ns = UINT64_MAX;
-    u->trusted_ns = now - TRUST_NS;
-    for (guint i = 0; (l = holder_at(holders, i)); i++) {
-        if (!names_holder(h, l) && (l->kind != LOCK_INHERITED || h->opcode == FUSE_RELEASE))
-            continue;
-        u->since_ns = MIN(u->since_ns, l->since_ns);
-        if (covers_holder(h, l) && l->since_ns + BRIEF_NS < now)
-            u->trusted_ns = now;
-    }
+    return process == u->request->process;
 }
 
-static bool needs_check(const struct unlock *u, const struct writer *w)
+static bool needs_check(const struct unlock *u, uint32_t process, uint64_t changed_ns,
+                        uint64_t alive_ns)
 {
-    return w->wrote_ns >= u->since_ns && (w->alive_ns <= u->trusted_ns || w->process == u->closer);
+    return changed_ns >= u->since_ns && (alive_ns <= u->trusted_ns || is_closer(u, process));
 }
 
-/* Another process that exits normally is still closing its files, like a living one. */
-static bool has_ended(const struct unlock *u, uint32_t process)
+static bool has_ended(struct unlock *u, uint32_t process)
 {
-    const bool is_closer = process == u->closer;
-    const pid_t thread = (pid_t)(is_closer ? u->request->h->pid : process);
-
     if (process == UNKNOWN_PROCESS)
         return true;
+    if (u->living && g_hash_table_contains(u->living, GUINT_TO_POINTER(process)))
+        return false;
     pthread_mutex_unlock(&u->b->lock);
-    const enum caller_state state = caller_state(thread);
-    bool ended = state == CALLER_KILLED || state == CALLER_GONE;
-    if (state == CALLER_EXITS)
-        ended = is_closer || interrupt_is_leaving(thread);
-    if (state == CALLER_HIDDEN)
-        ended = is_closer || interrupt_hidden_abort_ns() >= u->since_ns;
+    const enum caller_state state =
+        caller_state((pid_t)(is_closer(u, process) ? u->request->h->pid : process));
     pthread_mutex_lock(&u->b->lock);
-    return ended;
+    if (state == CALLER_HIDDEN)
+        return is_closer(u, process) || interrupt_hidden_abort_ns() >= u->since_ns;
+    if (state != CALLER_LIVES && state != CALLER_HAS_SIGINT)
+        return true;
+    u->living = u->living ?: g_hash_table_new(NULL, NULL);
+    g_hash_table_add(u->living, GUINT_TO_POINTER(process));
+    return false;
 }
 
-static int store_if_ended(const struct unlock *u, const struct writer *w)
+static int store_if_ended(struct unlock *u, const struct writer *w)
 {
     struct unlock_barrier *b = u->b;
 
@@ -256,16 +138,18 @@ static int store_if_ended(const struct unlock *u, const struct writer *w)
 }
 
 /* The unlock itself flushes the locked file. */
-static int store_files(const struct unlock *u)
+static int store_files(struct unlock *u)
 {
     g_autoptr(GArray) due = g_array_new(FALSE, FALSE, sizeof(struct writer));
     GHashTableIter all;
-    void *w;
+    void *writer;
     int r = 0;
 
     g_hash_table_iter_init(&all, u->b->writers);
-    while (g_hash_table_iter_next(&all, &w, NULL)) {
-        if (!needs_check(u, w) || ((const struct writer *)w)->ino == u->request->h->nodeid)
+    while (g_hash_table_iter_next(&all, &writer, NULL)) {
+        struct writer *w = writer;
+        if (!needs_check(u, w->process, w->wrote_ns, w->alive_ns) ||
+            w->ino == u->request->h->nodeid)
             continue;
         if (is_stored(w, NULL, u->b))
             g_hash_table_iter_remove(&all);
@@ -277,52 +161,50 @@ static int store_files(const struct unlock *u)
     return r;
 }
 
-/* Returns when no running request matches. */
-static int await_requests(const struct unlock *u, GCompareFunc differs, const void *what)
+/* Until a running request ends, or for a moment. 0 or -EINTR. */
+static int pause_for_requests(struct unlock_barrier *b, void *caller)
 {
-    while (g_queue_find_custom(&u->b->running, what, differs)) {
-        if (u->b->ops->is_cancelled(u->caller))
-            return -EINTR;
-        cond_wait_until(&u->b->ended, &u->b->lock, clock_deadline(CANCEL_POLL_MS));
-    }
+    if (b->ops->is_cancelled(caller))
+        return -EINTR;
+    cond_wait_until(&b->ended, &b->lock, clock_deadline(CANCEL_POLL_MS));
     return 0;
 }
 
-static int is_other_change(const void *request, const void *writer)
-{
-    const struct barrier_request *r = request;
-    const struct writer *w = writer;
+struct change {
+    uint32_t process;
+    uint64_t began_ns;
+};
 
-    return r->process != w->process || r->began_ns != w->wrote_ns;
+static bool is_running(const struct unlock_barrier *b, struct change c)
+{
+    for (const GList *l = b->running.head; l; l = l->next) {
+        const struct barrier_request *r = l->data;
+        if (r->process == c.process && r->began_ns == c.began_ns)
+            return true;
+    }
+    return false;
 }
 
 /* A request that has outlived its process may still buffer data, or send a transaction. */
-static int await_changes(const struct unlock *u)
+static int await_changes(struct unlock *u)
 {
-    g_autoptr(GArray) due = g_array_new(FALSE, FALSE, sizeof(struct writer));
+    g_autoptr(GArray) due = g_array_new(FALSE, FALSE, sizeof(struct change));
     int r = 0;
 
     for (const GList *l = u->b->running.head; l; l = l->next) {
         const struct barrier_request *other = l->data;
-        const struct writer w = {
-            .process = other->process, .wrote_ns = other->began_ns, .alive_ns = other->began_ns};
-        if (other->h->opcode != FUSE_FLUSH && needs_check(u, &w))
-            g_array_append_val(due, w);
+        const struct change c = {other->process, other->began_ns};
+        if (other->h->opcode != FUSE_FLUSH && needs_check(u, c.process, c.began_ns, c.began_ns))
+            g_array_append_val(due, c);
     }
     for (guint i = 0; i < due->len && r == 0; i++) {
-        const struct writer *w = &g_array_index(due, struct writer, i);
-        if (has_ended(u, w->process))
-            r = await_requests(u, is_other_change, w);
+        const struct change c = g_array_index(due, struct change, i);
+        if (!has_ended(u, c.process))
+            continue;
+        while (r == 0 && is_running(u->b, c))
+            r = pause_for_requests(u->b, u->caller);
     }
     return r;
-}
-
-static int is_other_close(const void *request, const void *setlk)
-{
-    const struct fuse_in_header *h = ((const struct barrier_request *)request)->h, *lock = setlk;
-
-    return h->opcode != FUSE_FLUSH || h->nodeid != lock->nodeid || kind_of(lock) != LOCK_FCNTL ||
-           owner_of(h) != owner_of(lock);
 }
 
 static void list_as_running(struct barrier_request *r)
@@ -333,69 +215,101 @@ static void list_as_running(struct barrier_request *r)
     g_queue_push_tail_link(&r->barrier->running, &r->link);
 }
 
-static int await_ended_processes(struct unlock *u, struct barrier_request *request)
+static void forget_locks(const struct barrier_request *r)
 {
-    find_holders(u);
-    if (u->since_ns == UINT64_MAX)
+    struct unlock_barrier *b = r->barrier;
+
+    held_locks_remove(&b->held, r->h, r->began_ns);
+    b->is_active = held_locks_exist(&b->held);
+    if (!b->is_active)
+        g_hash_table_remove_all(b->writers);
+}
+
+static int await_ended_processes(struct barrier_request *request, void *caller)
+{
+    const struct released_locks locks = held_locks_find(&request->barrier->held, request->h);
+    const uint64_t now = request->began_ns;
+    struct unlock u = {.b = request->barrier,
+                       .request = request,
+                       .caller = caller,
+                       .since_ns = locks.any_ns,
+                       .trusted_ns = locks.whole_ns < now - BRIEF_NS ? now : now - TRUST_NS};
+    int r = 0;
+
+    if (locks.any_ns == UINT64_MAX)
         return 0;
-    if (request->h->opcode == FUSE_FLUSH)
+    if (request->h->opcode == FUSE_FLUSH) {
         list_as_running(request);
-    /* A running WRITE usually waits for its file's flush, and only that shows progress to an exit. */
-    int r = request->h->opcode == FUSE_FLUSH ? store_files(u) : 0;
+        /* A running WRITE usually waits for its file's flush, and only that shows progress to an exit. */
+        r = store_files(&u);
+    }
     if (r == 0)
-        r = await_changes(u);
+        r = await_changes(&u);
     if (r == 0)
-        r = store_files(u);
-    if (r == 0 && !takes_lock(request->h))
-        remove_holders(request);
+        r = store_files(&u);
+    if (r == 0 && !request_takes_lock(request->h))
+        forget_locks(request);
+    if (u.living)
+        g_hash_table_unref(u.living);
+    return r;
+}
+
+/* A running FLUSH that unlocks for the same owner as this SETLK or FLUSH; or NULL. */
+static const struct barrier_request *find_close(const struct barrier_request *r)
+{
+    for (const GList *l = r->barrier->running.head; l; l = l->next) {
+        const struct barrier_request *other = l->data;
+        if (other != r && other->h->opcode == FUSE_FLUSH && requests_share_owner(other->h, r->h))
+            return other;
+    }
+    return NULL;
+}
+
+/* After the early reply to a FLUSH, the kernel may give its owner's ID to another process. That one must neither
+ * get the old locks, nor release them, nor lose its own to the late unlock. */
+static int await_previous_owner(const struct barrier_request *request, void *caller)
+{
+    const struct fuse_in_header *h = request->h;
+    const struct barrier_request *close = find_close(request);
+    const uint32_t process = h->opcode == FUSE_FLUSH ? request->process : request_lock(h)->lk.pid;
+    int r = 0;
+
+    if (close && close->process != process && h->opcode != FUSE_SETLKW)
+        return -EAGAIN;
+    while (r == 0 && h->opcode != FUSE_FLUSH && find_close(request))
+        r = pause_for_requests(request->barrier, caller);
     return r;
 }
 
 /* --- the interface --- */
 
-int barrier_wait(struct barrier_request *request, void *caller)
+int barrier_wait(struct barrier_request *r, void *caller)
 {
-    struct unlock_barrier *b = request->barrier;
-    const struct fuse_in_header *h = request->h;
-    const bool unlocks = request->began_ns && may_unlock(h);
-    struct unlock u = {.b = b, .request = request, .caller = caller, .closer = request->process};
+    const struct fuse_in_header *h = r->h;
+    const bool may_unlock = r->began_ns && (request_is_setlk(h) || h->opcode == FUSE_FLUSH ||
+                                            h->opcode == FUSE_RELEASE);
+    int rc = 0;
 
-    if (!unlocks && !takes_lock(h))
+    if (!may_unlock && !request_takes_lock(h))
         return 0;
-    pthread_mutex_lock(&b->lock);
-    /* After the early reply to a FLUSH, the kernel may give its owner's ID to another process. */
-    int r = takes_lock(h) ? await_requests(&u, is_other_close, h) : 0;
-    if (r == 0 && unlocks)
-        r = await_ended_processes(&u, request);
-    pthread_mutex_unlock(&b->lock);
-    return r;
+    pthread_mutex_lock(&r->barrier->lock);
+    if (request_takes_lock(h) || h->opcode == FUSE_FLUSH)
+        rc = await_previous_owner(r, caller);
+    if (rc == 0 && may_unlock)
+        rc = await_ended_processes(r, caller);
+    pthread_mutex_unlock(&r->barrier->lock);
+    return rc;
 }
 
 void barrier_note_grant(const struct barrier_request *r)
 {
     struct unlock_barrier *b = r->barrier;
-    struct holder *l;
 
-    if (!takes_lock(r->h))
+    if (!request_takes_lock(r->h))
         return;
-    const struct fuse_lk_in *in = lock_of(r->h);
     pthread_mutex_lock(&b->lock);
-    const GArray *holders = g_hash_table_lookup(b->holders, &r->h->nodeid);
-    for (guint i = 0; (l = holder_at(holders, i)) && !names_holder(r->h, l); i++)
-        ;
-    if (l) {
-        l->handle = in->fh;
-        l->start = MIN(l->start, in->lk.start);
-        l->end = MAX(l->end, in->lk.end);
-        l->granted_ns = clock_mono_ns();
-    } else {
-        add_holder(b, r->h->nodeid,
-                   (struct holder){.kind = kind_of(r->h),
-                                   .owner = owner_of(r->h),
-                                   .handle = in->fh,
-                                   .start = in->lk.start,
-                                   .end = in->lk.end});
-    }
+    held_locks_add(&b->held, r->h);
+    b->is_active = true;
     pthread_mutex_unlock(&b->lock);
 }
 
@@ -405,7 +319,7 @@ static bool is_change(const struct fuse_in_header *h, enum request_kind kind)
     if (h->opcode == FUSE_WRITE)
         return !(((const struct fuse_write_in *)(const void *)(h + 1))->write_flags &
                  FUSE_WRITE_CACHE);
-    return kind == REQUEST_CHANGES && !is_setlk(h);
+    return kind == REQUEST_CHANGES && !request_is_setlk(h);
 }
 
 void barrier_begin(struct unlock_barrier *b, struct barrier_request *r,
@@ -434,14 +348,14 @@ void barrier_end(struct barrier_request *r, bool aborted)
     pthread_mutex_lock(&b->lock);
     if (h->opcode == FUSE_WRITE)
         add_writer(b, (struct writer){.ino = h->nodeid,
-                                      .handle = handle_of(h),
+                                      .handle = request_handle(h),
                                       .process = r->process,
                                       .alive_ns = r->began_ns});
     if (h->opcode != FUSE_FLUSH && aborted)
         add_writer(b, (struct writer){.ino = BARRIER_TRANSACTIONS, .process = r->process});
     if (h->opcode == FUSE_FLUSH && !aborted)
         remove_writer(b, (struct writer){.ino = h->nodeid,
-                                         .handle = handle_of(h),
+                                         .handle = request_handle(h),
                                          .process = r->process,
                                          .wrote_ns = r->began_ns});
     if (r->link.data) {
@@ -453,7 +367,8 @@ void barrier_end(struct barrier_request *r, bool aborted)
 
 void barrier_inherit_locks(struct unlock_barrier *b, uint64_t ino, uint64_t handle)
 {
-    add_holder(b, ino, (struct holder){.kind = LOCK_INHERITED, .handle = handle, .end = INT64_MAX});
+    held_locks_add_unknown(&b->held, ino, handle);
+    b->is_active = true;
 }
 
 void barrier_inherit_writes(struct unlock_barrier *b, uint64_t ino, uint64_t handle)
@@ -470,9 +385,8 @@ struct unlock_barrier *barrier_create(const struct barrier_ops *ops, void *mount
         .mount = mount,
         .lock = PTHREAD_MUTEX_INITIALIZER,
         .ended = PTHREAD_COND_INITIALIZER,
-        .holders = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free,
-                                         (GDestroyNotify)g_array_unref),
         .writers = g_hash_table_new_full(writer_hash, writer_equal, g_free, NULL)};
+    held_locks_init(&b->held);
     return b;
 }
 
@@ -480,7 +394,7 @@ void barrier_destroy(struct unlock_barrier *b)
 {
     if (!b)
         return;
-    g_hash_table_unref(b->holders);
+    held_locks_finish(&b->held);
     g_hash_table_unref(b->writers);
     g_free(b);
 }

@@ -52,8 +52,9 @@ void barrier_begin(struct unlock_barrier *b, struct barrier_request *r,
                    const struct fuse_in_header *h, enum request_kind kind);
 void barrier_end(struct barrier_request *r, bool aborted);
 
-/* Before a SETLK, SETLKW, FLUSH or RELEASE takes effect; others pass at once. 0, or -EINTR: it must release no lock.
- * It may be repeated then. */
+/* Before a SETLK, SETLKW, FLUSH or RELEASE takes effect; others pass at once. After an error it must change no lock.
+ * -EINTR: it may be repeated. -EAGAIN, never for an F_UNLCK or RELEASE: the owner's ID still stands for the locks of an
+ * ended process. A FLUSH then has nothing to unlock. */
 NODISCARD int barrier_wait(struct barrier_request *r, void *caller);
 /* After a request has succeeded, in case it has taken a lock. */
 void barrier_note_grant(const struct barrier_request *r);

@@ -270,10 +270,10 @@ void relay_nodes_pin(struct relay_nodes *n, bool on)
     pthread_mutex_unlock(&n->lock);
 }
 
-bool relay_nodes_has_node(struct relay_nodes *n)
+uint32_t relay_nodes_current(struct relay_nodes *n)
 {
     pthread_mutex_lock(&n->lock);
-    bool has = n->node != 0;
+    const uint32_t node = n->node;
     pthread_mutex_unlock(&n->lock);
-    return has;
+    return node;
 }

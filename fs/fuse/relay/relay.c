@@ -361,7 +361,7 @@ bool relay_drain(struct relay *r)
     relay_send_forgets(r);
     bool ending = r->ending;
     pthread_mutex_unlock(&r->lock);
-    return !ending && relay_nodes_has_node(r->nodes);
+    return !ending && relay_nodes_current(r->nodes);
 }
 
 void relay_destroy(struct relay *r)

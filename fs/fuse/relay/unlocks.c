@@ -81,17 +81,40 @@ static void reply_early(struct worker *w)
     pthread_mutex_unlock(&w->relay->lock);
 }
 
+static int pass_barrier(struct worker *w, struct barrier_request *request)
+{
+    const int r = barrier_wait(request, w);
+
+    if (r == 0 || w->kind != REQUEST_FLUSHES)
+        return r;
+    if (r == -EAGAIN) {
+        ((struct fuse_flush_in *)(void *)(w->h + 1))->lock_owner = 0; /* which has no locks */
+        return 0;
+    }
+    reply_early(w);
+    return barrier_wait(request, w);
+}
+
+static void make_refusal(const struct worker *w, int error, struct buf **ret,
+                         struct bytes *ret_answer)
+{
+    const struct fuse_out_header out = {.len = sizeof(out), .error = error, .unique = w->h->unique};
+
+    *ret = buf_copy(bytes_of(&out, sizeof(out)));
+    *ret_answer = buf_bytes(*ret);
+}
+
 int relay_barrier_ask(struct worker *w, struct buf **ret, struct bytes *ret_answer)
 {
     struct barrier_request request;
+    int r = 0;
 
     barrier_begin(w->relay->barrier, &request, w->h, w->kind);
-    int r = barrier_wait(&request, w);
-    if (r < 0 && w->kind == REQUEST_FLUSHES) {
-        reply_early(w);
-        r = barrier_wait(&request, w);
-    }
-    r = r < 0 ? -ERR_CANCELED : relay_unsynced_ask(w->relay->unsynced, &w->ask, ret, ret_answer);
+    const int refusal = pass_barrier(w, &request);
+    if (refusal)
+        make_refusal(w, refusal, ret, ret_answer);
+    else
+        r = relay_unsynced_ask(w->relay->unsynced, &w->ask, ret, ret_answer);
     const int error = r < 0 ? EINTR : relay_error_of(*ret_answer);
     if (!error)
         barrier_note_grant(&request);

@@ -63,7 +63,7 @@ static bool has_writes(const struct relay_unsynced *u, uint64_t handle)
 {
     const struct saved_guest_handle *h = relay_handle_find(u, handle);
 
-    return h && (h->writer.written || h->rewrites);
+    return h && (relay_handle_may_buffer(u, h) || h->rewrites);
 }
 
 bool relay_unsynced_has_writes(struct relay_unsynced *u, uint64_t handle)

@@ -102,21 +102,19 @@ static void note_progress(struct relay *r, uint64_t handle, uint64_t progress)
 static void ask_for_progress(struct relay *r)
 {
     struct enc handles CLEANUP(enc_finish) = {0};
-    uint32_t node = 0;
 
     for (const GList *l = r->threads.head; l; l = l->next) {
         const struct worker *w = l->data;
-        if (!is_long_flush(w))
-            continue;
-        enc_raw(&handles, &w->flush.handle, sizeof(uint64_t));
-        node = node ?: __atomic_load_n(&w->ask.node, __ATOMIC_RELAXED);
+        if (is_long_flush(w))
+            enc_raw(&handles, &w->flush.handle, sizeof(uint64_t));
     }
-    if (!node)
+    if (handles.n == 0)
         return;
     struct relay_own q = {
         .opcode = GUEST_PROGRESS, .in = enc_view(&handles), .ms = PROGRESS_TIMEOUT_MS};
     pthread_mutex_unlock(&r->lock);
-    const bool told = relay_say(r->nodes, node, &q, NULL) == 0 && q.out.n == handles.n;
+    const uint32_t node = relay_nodes_current(r->nodes);
+    const bool told = node && relay_say(r->nodes, node, &q, NULL) == 0 && q.out.n == handles.n;
     pthread_mutex_lock(&r->lock);
     for (size_t at = 0; told && at < handles.n; at += sizeof(uint64_t))
         note_progress(r, get_le64(handles.p + at), get_le64(q.out.p + at));

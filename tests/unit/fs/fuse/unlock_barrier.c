@@ -16,7 +16,6 @@ enum { LOCK_FILE = 2, OUTPUT };         /* each is its own handle */
 static struct world {
     struct unlock_barrier *barrier;
     enum caller_state states[PROCESSES];
-    bool is_leaving;
     uint64_t hidden_abort_ns;
     unsigned proc_reads;
     unsigned stored; /* a bit for each inode */
@@ -38,11 +37,6 @@ enum caller_state caller_state(pid_t pid)
 pid_t caller_thread_group(pid_t pid)
 {
     return pid;
-}
-
-bool interrupt_is_leaving(pid_t pid UNUSED)
-{
-    return w.is_leaving;
 }
 
 uint64_t interrupt_hidden_abort_ns(void)
@@ -104,18 +98,18 @@ static int run(struct call c)
     return r;
 }
 
-static int lock_until(uint32_t type, uint64_t end)
+static struct call lock_call(uint32_t type, uint64_t start, uint64_t end)
 {
     struct call c = call_of(FUSE_SETLK, HOLDER, LOCK_FILE);
 
     c.lock.owner = HOLDER;
-    c.lock.lk = (struct fuse_file_lock){.type = type, .end = end};
-    return run(c);
+    c.lock.lk = (struct fuse_file_lock){.type = type, .start = start, .end = end, .pid = HOLDER};
+    return c;
 }
 
 static int lock(uint32_t type)
 {
-    return lock_until(type, INT64_MAX);
+    return run(lock_call(type, 0, INT64_MAX));
 }
 
 static void begin(void)
@@ -142,11 +136,12 @@ static bool stores_output(int r)
     return w.stored & 1U << OUTPUT;
 }
 
-TEST(an_unlock_waits_only_for_writers_that_are_killed_or_gone)
+TEST(an_unlock_waits_only_for_writers_that_have_ended)
 {
     for (enum caller_state is = CALLER_LIVES; is <= CALLER_HIDDEN; is++) {
         write_under_lock(WRITER, is, LONG_NS / 50);
-        assert_int_equal(stores_output(lock(F_UNLCK)), is == CALLER_KILLED || is == CALLER_GONE);
+        assert_int_equal(stores_output(lock(F_UNLCK)),
+                         is == CALLER_KILLED || is == CALLER_EXITS || is == CALLER_GONE);
     }
 }
 
@@ -155,13 +150,12 @@ TEST(so_do_a_downgrade_and_the_unlock_of_a_part)
     write_under_lock(WRITER, CALLER_GONE, LONG_NS);
     assert_true(stores_output(lock(F_RDLCK)));
     write_under_lock(WRITER, CALLER_GONE, LONG_NS);
-    assert_true(stores_output(lock_until(F_UNLCK, 9)));
+    assert_true(stores_output(run(lock_call(F_UNLCK, 0, 9))));
 }
 
-TEST(an_exit_that_was_let_go_counts_as_ended)
+TEST(so_does_the_release_of_the_locked_handle)
 {
     write_under_lock(HOLDER, CALLER_EXITS, LONG_NS);
-    w.is_leaving = true;
     assert_true(stores_output(run(call_of(FUSE_RELEASE, 0, LOCK_FILE))));
 }
 
@@ -205,7 +199,7 @@ TEST(unlocks_of_parts_in_quick_succession_read_it_once)
 {
     write_under_lock(WRITER, CALLER_LIVES, LONG_NS);
     for (unsigned i = 0; i < 10; i++)
-        T_OK(lock_until(F_UNLCK, i));
+        T_OK(run(lock_call(F_UNLCK, 0, i)));
     assert_int_equal(w.proc_reads, 1);
 }
 
@@ -241,8 +235,44 @@ TEST(after_a_restart_inherited_locks_wait_for_inherited_writes)
     assert_true(stores_output(lock(F_UNLCK)));
 }
 
-T_MAIN(T(an_unlock_waits_only_for_writers_that_are_killed_or_gone),
-       T(so_do_a_downgrade_and_the_unlock_of_a_part), T(an_exit_that_was_let_go_counts_as_ended),
+TEST(a_process_that_inherits_that_id_is_refused_at_once_and_unlocks_nothing)
+{
+    struct call close = call_of(FUSE_FLUSH, HOLDER, LOCK_FILE), next_close = close;
+    struct call next_lock = lock_call(F_WRLCK, 0, 0);
+
+    write_under_lock(HOLDER, CALLER_KILLED, 0);
+    barrier_inherit_locks(w.barrier, OUTPUT, OUTPUT); /* so that the mount keeps some lock */
+    T_OK(start(&close));
+    next_close.h.pid = next_lock.lock.lk.pid = WRITER;
+    assert_int_equal(run(next_lock), -EAGAIN);
+    assert_int_equal(run(next_close), -EAGAIN);
+    barrier_end(&close.request, true);
+}
+
+/* SQLite in WAL mode holds byte 128 for as long as it runs. */
+TEST(a_later_lock_of_the_same_owner_on_other_bytes_waits_for_nothing)
+{
+    begin();
+    T_OK(run(lock_call(F_RDLCK, 128, 128)));
+    T_OK(run(call_of(FUSE_WRITE, WRITER, OUTPUT)));
+    w.states[WRITER] = CALLER_GONE;
+    now_ns += LONG_NS;
+    assert_false(stores_output(run(lock_call(F_RDLCK, 124, 124))));
+    assert_false(stores_output(run(lock_call(F_UNLCK, 124, 124))));
+    assert_true(stores_output(run(lock_call(F_UNLCK, 128, 128))));
+}
+
+TEST(a_process_with_many_files_is_looked_up_once)
+{
+    write_under_lock(WRITER, CALLER_LIVES, LONG_NS);
+    for (unsigned i = 1; i < 10; i++)
+        T_OK(run(call_of(FUSE_WRITE, WRITER, OUTPUT + i)));
+    T_OK(lock(F_UNLCK));
+    assert_int_equal(w.proc_reads, 1);
+}
+
+T_MAIN(T(an_unlock_waits_only_for_writers_that_have_ended),
+       T(so_do_a_downgrade_and_the_unlock_of_a_part), T(so_does_the_release_of_the_locked_handle),
        T(a_close_waits_for_its_own_process_unless_that_is_seen_to_live),
        T(a_hidden_writer_counts_as_ended_after_an_abort),
        T(a_close_by_a_process_without_the_lock_waits_for_nothing),
@@ -250,4 +280,7 @@ T_MAIN(T(an_unlock_waits_only_for_writers_that_are_killed_or_gone),
        T(unlocks_of_parts_in_quick_succession_read_it_once),
        T(an_unlock_waits_for_a_change_that_has_outlived_its_process_and_for_its_transaction),
        T(a_lock_waits_for_the_close_of_an_owner_with_the_same_id),
-       T(after_a_restart_inherited_locks_wait_for_inherited_writes))
+       T(after_a_restart_inherited_locks_wait_for_inherited_writes),
+       T(a_process_that_inherits_that_id_is_refused_at_once_and_unlocks_nothing),
+       T(a_later_lock_of_the_same_owner_on_other_bytes_waits_for_nothing),
+       T(a_process_with_many_files_is_looked_up_once))

@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * held_locks.h - since when each lock of a mount has been held, as the kernel's requests show it.
+ *
+ * It may take a lock for larger or older than it is, never the reverse. Requests name inodes, not node IDs. Times are
+ * of clock_mono_ns. Not thread safe.
+ */
+#pragma once
+
+#include <fcntl.h>
+#include <glib.h>
+#include <linux/fuse.h>
+#include <stdbool.h>
+
+static inline bool request_is_setlk(const struct fuse_in_header *h)
+{
+    return h->opcode == FUSE_SETLK || h->opcode == FUSE_SETLKW;
+}
+
+/* Of such a request. */
+static inline const struct fuse_lk_in *request_lock(const struct fuse_in_header *h)
+{
+    return (const void *)(h + 1);
+}
+
+static inline bool request_takes_lock(const struct fuse_in_header *h)
+{
+    return request_is_setlk(h) && request_lock(h)->lk.type != F_UNLCK;
+}
+
+/* Of a SETLK, FLUSH, RELEASE or WRITE, whose arguments all begin with it. */
+static inline uint64_t request_handle(const struct fuse_in_header *h)
+{
+    return *(const uint64_t *)(const void *)(h + 1);
+}
+
+/* Whether two SETLKs or FLUSHes are about the locks of one owner on one file. */
+bool requests_share_owner(const struct fuse_in_header *a, const struct fuse_in_header *b);
+
+struct held_locks {
+    GHashTable *files; /* inode -> GArray of its locks, never empty */
+};
+void held_locks_init(struct held_locks *all);
+void held_locks_finish(struct held_locks *all);
+bool held_locks_exist(const struct held_locks *all);
+
+void held_locks_add(struct held_locks *all, const struct fuse_in_header *granted);
+/* Locks of unknown owners. They count for every owner until the handle's RELEASE. */
+void held_locks_add_unknown(struct held_locks *all, uint64_t ino, uint64_t handle);
+
+/* When the oldest lock was granted that a SETLK, FLUSH or RELEASE releases or downgrades; UINT64_MAX: there is none. */
+struct released_locks {
+    uint64_t any_ns;
+    uint64_t whole_ns; /* of those that it covers entirely */
+};
+struct released_locks held_locks_find(const struct held_locks *all, const struct fuse_in_header *h);
+/* Removes those that an unlock covers, unless another thread has locked them again after began_ns. */
+void held_locks_remove(struct held_locks *all, const struct fuse_in_header *h, uint64_t began_ns);
