@@ -7,7 +7,8 @@
 #include "fs/fuse/base/held_locks.h"
 
 /* Reading /proc costs as much as a delegated unlock. So a writer that was seen alive counts as alive for TRUST_NS,
- * except at the end of a lock that was held for longer than BRIEF_NS. */
+ * except at the end of a lock that was held for longer than that. A close may itself be part of a kill, so there
+ * BRIEF_NS is enough. */
 #define TRUST_NS UINT64_C(100000000)
 #define BRIEF_NS UINT64_C(10000000)
 _Static_assert(TRUST_NS < INTERRUPT_PATIENCE_NS, "no process is let go while it counts as alive");
@@ -229,11 +230,12 @@ static int await_ended_processes(struct barrier_request *request, void *caller)
 {
     const struct released_locks locks = held_locks_find(&request->barrier->held, request->h);
     const uint64_t now = request->began_ns;
+    const uint64_t brief_ns = request_is_setlk(request->h) ? TRUST_NS : BRIEF_NS;
     struct unlock u = {.b = request->barrier,
                        .request = request,
                        .caller = caller,
                        .since_ns = locks.any_ns,
-                       .trusted_ns = locks.whole_ns < now - BRIEF_NS ? now : now - TRUST_NS};
+                       .trusted_ns = locks.whole_ns < now - brief_ns ? now : now - TRUST_NS};
     int r = 0;
 
     if (locks.any_ns == UINT64_MAX)

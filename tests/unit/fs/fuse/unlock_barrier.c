@@ -139,7 +139,8 @@ static bool stores_output(int r)
 TEST(an_unlock_waits_only_for_writers_that_have_ended)
 {
     for (enum caller_state is = CALLER_LIVES; is <= CALLER_HIDDEN; is++) {
-        write_under_lock(WRITER, is, LONG_NS / 50);
+        write_under_lock(WRITER, is, LONG_NS);
+        T_OK(run(call_of(FUSE_WRITE, WRITER, OUTPUT))); /* it was alive a moment ago */
         assert_int_equal(stores_output(lock(F_UNLCK)),
                          is == CALLER_KILLED || is == CALLER_EXITS || is == CALLER_GONE);
     }
@@ -155,7 +156,7 @@ TEST(so_do_a_downgrade_and_the_unlock_of_a_part)
 
 TEST(so_does_the_release_of_the_locked_handle)
 {
-    write_under_lock(HOLDER, CALLER_EXITS, LONG_NS);
+    write_under_lock(HOLDER, CALLER_EXITS, LONG_NS / 50);
     assert_true(stores_output(run(call_of(FUSE_RELEASE, 0, LOCK_FILE))));
 }
 
