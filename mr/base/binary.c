@@ -72,24 +72,30 @@ static struct line first_line(struct bytes b, bool in_table)
     return l;
 }
 
-/* Binary formats have the bytes FOR_NESTING too, as lengths and small numbers. Hive ends each row with a newline,
- * so a file that ends otherwise must begin with a clear row, or have rows of equal width. */
+static bool may_begin_row(uint8_t c, bool utf8)
+{
+    return c == '\1' || (c >= ' ' && (c < 0x80 || utf8));
+}
+
+/* Binary formats have the bytes FOR_NESTING too, as lengths and small numbers. So a table must begin like one, or have
+ * rows of equal width. Hive ends each row with a newline, and a file that ends otherwise needs clearer signs. */
 static bool may_be_hive_table(struct bytes b)
 {
     const struct line first = first_line(b, true);
-    if (b.p[b.n - 1] == '\n' || (*b.p >= ' ' && first.utf8 && first.separators))
+    const bool complete = b.p[b.n - 1] == '\n';
+    if (complete ? may_begin_row(*b.p, first.utf8) || g_ascii_isspace(*b.p)
+                 : *b.p >= ' ' && first.utf8 && first.separators)
         return true;
     size_t lines = 0, rows = 0;
     for (size_t at = 0; at < b.n; lines++) {
         const struct line l = first_line(bytes_of(b.p + at, b.n - at), true);
-        const uint8_t c = b.p[at];
-        rows +=
-            l.separators == first.separators && (c == '\1' || (c >= ' ' && (c < 0x80 || l.utf8)));
+        rows += l.separators == first.separators &&
+                (complete ? l.separators > 0 : may_begin_row(b.p[at], l.utf8));
         if (!rows)
             return false;
         at += l.n;
     }
-    return rows >= ROWS_MIN && 4 * rows >= 3 * lines;
+    return (complete || rows >= ROWS_MIN) && 4 * rows >= 3 * lines;
 }
 
 static bool has_binary_lines(struct bytes b, bool whole_file)

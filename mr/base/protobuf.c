@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mr/base/protobuf.h"
 
+#include <glib.h>
+
 #define FIRST_TAG_MAX 0x2a /* a string in field 5; most text begins with a higher byte */
 #define PARTS_MIN     4    /* complete fields or messages, if the end cannot be checked */
 
@@ -86,7 +88,15 @@ static bool has_unusual_control(struct bytes b)
     return false;
 }
 
+/* Quotes, spaces and parentheses are valid tags, and rows that begin with them often parse by chance. */
+static bool begins_like_text(struct bytes b)
+{
+    return b.n >= 2 && g_ascii_isprint(b.p[0]) && g_ascii_isprint(b.p[1]);
+}
+
 bool protobuf_detect(struct bytes b, bool truncated)
 {
+    if (begins_like_text(b))
+        return false;
     return (is_message(b, truncated) || is_delimited(b, truncated)) && has_unusual_control(b);
 }

@@ -10,5 +10,5 @@
 #include "cluster/base/bytes.h"
 
 /* Whether this is one message, or messages that each follow their length. truncated: it is only their beginning.
- * False without a control character that is unusual in text, because short text can parse by chance. */
+ * Text can parse by chance, so it must have an unusual control character, and not begin with two printable bytes. */
 bool protobuf_detect(struct bytes b, bool truncated);

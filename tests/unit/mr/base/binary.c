@@ -100,6 +100,14 @@ TEST(lengths_and_small_numbers_are_no_separators_of_hive)
     assert_true(is_binary_repeated("\5alice\4Rome\nMontevideo"));
 }
 
+TEST(a_last_byte_of_10_makes_no_table_of_binary_records)
+{
+    assert_true(IS_BINARY("\x93\xa1x\1\4\x93\xa1y\1\n\x93\xa1z\1\5\x93\xa1x\2\n"));
+    assert_true(IS_BINARY("\5alice\4Rome\n"));
+    assert_false(IS_BINARY("\xd6l\1x\4y\5z\n"));
+    assert_false(IS_BINARY("\tx\4y\5z\n"));
+}
+
 TEST(protocol_buffers_are_binary)
 {
     static const char *const records[] = {"\n\5alice\22\4Rome",
@@ -120,6 +128,8 @@ TEST(text_that_parses_as_a_protocol_buffer_is_text)
 {
     assert_false(IS_BINARY("\tindented"));
     assert_false(IS_BINARY("\n\nten bytes."));
+    assert_false(IS_BINARY("(5) alice\0\n"));
+    assert_false(IS_BINARY("    17\1Berlin"));
     assert_false(is_binary_repeated("\n\xe2\x82\xac 5\fnext page"));
 }
 
@@ -130,5 +140,6 @@ T_MAIN(T(text_in_any_encoding_is_text), T(a_damaged_log_is_text),
        T(hive_rows_with_nested_columns_are_text),
        T(the_same_bytes_without_values_between_them_are_binary),
        T(hive_rows_of_equal_width_need_no_last_newline),
-       T(lengths_and_small_numbers_are_no_separators_of_hive), T(protocol_buffers_are_binary),
+       T(lengths_and_small_numbers_are_no_separators_of_hive),
+       T(a_last_byte_of_10_makes_no_table_of_binary_records), T(protocol_buffers_are_binary),
        T(text_that_parses_as_a_protocol_buffer_is_text))
