@@ -367,6 +367,16 @@ static int revoke_cert(struct ctl *ctl, const char *dir, const char *which)
     return CTL_OK;
 }
 
+/* The list is not signed: whoever has an administrator's key can register any permissions. */
+static void warn_of_listed_permissions(const struct known_cert *cert)
+{
+    struct arena a CLEANUP(arena_finish) = {0};
+    g_autofree char *limits = limits_of(&cert->is.who);
+    (void)ctl_error("warning: %s.crt is not here, so the permissions come from the cluster's list; "
+                    "check them before you pass the new key on: %s%s",
+                    cert->name, role_of(&cert->is), printable_text(&a, bytes_str(limits)));
+}
+
 /* Finds whom `replace` gives a new key, so that a refusal comes before that is made. With a file here, the cluster
  * need not accept the caller. False: the error was printed. */
 static bool find_holder(const struct ctl *ctl, const char *dir, const char *name,
@@ -388,6 +398,8 @@ static bool find_holder(const struct ctl *ctl, const char *dir, const char *name
         return ctl_error("%s", msg.text), false;
     if (!g_str_equal(cert->name, name))
         return ctl_error("cert replace: give a name; only `cert revoke` takes a key"), false;
+    if (!cert->has_file)
+        warn_of_listed_permissions(cert);
     *ret = cert->is;
     return true;
 }

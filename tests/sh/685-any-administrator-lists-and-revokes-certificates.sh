@@ -57,6 +57,8 @@ ctl cert revoke "$key" && add machine-n2 && has_access cluster machine-n2 || fai
 say "the only one of a name is replaced without its file"
 add single
 ops cert replace single && has_access second single && is_locked_out cluster single || fail "replace single"
+ctl cert add visitor --subtree /home/bob --uid 7 --read-only >cert.log || fail "add visitor"
+ops cert replace visitor 2>&1 | grep "guest, read-only  /home/bob as 7:7" || fail "the permissions are not shown"
 
 say "a namesake does not keep a valid administrator from being replaced"
 rm -f second/admin.*
