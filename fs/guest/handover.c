@@ -20,8 +20,7 @@ static void hand_over(struct op *r, struct handle *h)
     if (h->file && (handle_sync(r, h) < 0 || has_failed))
         return;
     const struct location at = inode_location(r->guest, h->ino);
-    /* The whole mount would wait for the search for a detached file. A reader reopens it later. */
-    const bool moves = !locks_held(r->guest, h->ino) && !links_is_detached(r->guest, h->ino);
+    const bool moves = !locks_held(r->guest, h->ino) && links_allow_handover(r->guest, h->ino);
     const struct guest_open_file file = {.handle = h->number,
                                          .ino = moves ? h->ino : 0,
                                          .dir = at.dir,

@@ -240,8 +240,9 @@ GHashTable *links_create_table(void);
 /* With the lock held, both: an open file has had this name; its last handle is closed. */
 void links_remember(struct guest *g, fs_ino ino, const struct location *at);
 void links_forget(struct guest *g, fs_ino ino);
-/* Whether the mount has removed the last name that it knows of an open file which has others. */
-bool links_is_detached(struct guest *g, fs_ino ino);
+/* False: the next node should not search for this detached file, since the whole mount would wait.
+ * A full search has failed already, or it has only readers, which reopen it later. */
+bool links_allow_handover(struct guest *g, fs_ino ino);
 /* subtree_check for an open file. -ENOENT: it is detached, and the request would link it. A request
  * that changes the file keeps a claim until links_end_request. */
 NODISCARD int links_check(struct op *r, fs_ino ino, struct location *at, struct volume_attr *ret);

@@ -11,6 +11,10 @@
  * next write overwrites. So any change by another mount ends the state, except a new link, and the
  * file has to be found like any other. The mount's own changes are flushed one by one, to learn
  * their ctime. They could hide a simultaneous rename, so a full search precedes the first.
+ *
+ * The unlink itself searches only briefly: the guest's kernel locks the directory meanwhile, and the
+ * file is often closed next. A writable file gets the full search at its next check, since a
+ * handover keeps such a handle only if its file has a name.
  */
 #include "fs/data/data.h"
 #include "fs/guest/impl.h"
@@ -23,6 +27,7 @@ struct detached {
     uint32_t nlink;
     uint64_t ctime_ns, data_version;
     bool own_change; /* these two may be older than a change by the mount */
+    bool writable;   /* by a handle, at the unlink */
     bool searched;   /* in full, without success */
 };
 
@@ -127,9 +132,11 @@ static void set_detached(struct guest *g, fs_ino ino, struct detached d)
     pthread_mutex_unlock(&g->all->lock);
 }
 
-bool links_is_detached(struct guest *g, fs_ino ino)
+bool links_allow_handover(struct guest *g, fs_ino ino)
 {
-    return get_detached(g, ino).root != 0;
+    const struct detached d = get_detached(g, ino);
+
+    return !d.root || (d.writable && !d.searched);
 }
 
 static bool is_revoked(const struct detached *d, const struct volume_attr *now)
@@ -220,7 +227,7 @@ int links_check(struct op *r, fs_ino ino, struct location *at, struct volume_att
     int rc = changes ? claim_take(r, usual) : 0;
 
     if (rc == 0)
-        rc = links_is_detached(r->guest, ino) ? -ENOENT : subtree_check_name(r, ino, at, ret);
+        rc = get_detached(r->guest, ino).root ? -ENOENT : subtree_check_name(r, ino, at, ret);
     if (rc != -ENOENT)
         return rc;
     rc = claim_take(r, (struct claim){.ino = ino, .exclusive = true});
@@ -228,7 +235,7 @@ int links_check(struct op *r, fs_ino ino, struct location *at, struct volume_att
         return rc;
     const bool is_link = r->head.opcode == FUSE_LINK || r->head.opcode == GUEST_RELINK;
     struct detached d = get_detached(r->guest, ino);
-    rc = locate(r, &d, changes || is_link ? SEARCH_FULL : SEARCH_NONE, at, ret);
+    rc = locate(r, &d, changes || is_link || d.writable ? SEARCH_FULL : SEARCH_NONE, at, ret);
     const bool is_detached = rc == INSIDE && d.root;
     if (is_detached && changes)
         d.own_change = true;
@@ -280,9 +287,8 @@ void links_removal_end(struct op *r, const struct link_removal *removal, int res
         struct detached d = {.root = r->root, .nlink = removal->nlink - 1, .own_change = true};
         struct location at = removal->at;
         struct volume_attr a;
-        /* A handover keeps a writable handle only if its file has a name. */
-        const bool is_writable = handles_can_write(r->guest, ino);
-        if (locate(r, &d, is_writable ? SEARCH_FULL : SEARCH_BRIEF, &at, &a) == INSIDE && !d.root)
+        d.writable = handles_can_write(r->guest, ino);
+        if (locate(r, &d, SEARCH_BRIEF, &at, &a) == INSIDE && !d.root)
             inode_moved(r->guest, ino, &at);
         set_detached(r->guest, ino, d);
     }

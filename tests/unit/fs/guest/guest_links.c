@@ -161,6 +161,31 @@ TEST(the_name_under_which_it_was_opened_needs_no_search)
     assert_true(fake_reads(node.m.client) - reads < CROWD);
 }
 
+TEST(a_writers_unlink_and_close_need_no_full_search)
+{
+    const fs_ino far = make_far_dir();
+    link_by_other(far, "f");
+    remove_link(d, "f");
+    T_OK(k_flush(guest, f, fh, 1));
+    T_OK(k_release(guest, f, fh));
+    const unsigned reads = fake_reads(node.m.client);
+    struct volume_attr a;
+    T_OK(volume_getattr(node.m.v, far, &a));
+    assert_true(fake_reads(node.m.client) > reads); /* a search would have cached it */
+}
+
+TEST(a_writer_with_a_far_link_survives_an_immediate_handover)
+{
+    const struct guest_leave_in in = {0};
+    link_by_other(make_far_dir(), "f");
+    remove_link(d, "f");
+    T_OK(ASK(guest, GUEST_LEAVE, TOP, &in, NULL));
+    T_OK(guests_create(second.v, &guest->guests));
+    T_OK(ASK_OF(guest, GUEST_REOPEN, TOP, NULL, NULL, answer_of(guest)));
+    T_OK(k_write(guest, f, fh, "new"));
+    guests_destroy(guest->guests);
+}
+
 TEST(it_can_be_linked_if_it_has_another_link_inside)
 {
     link_by_other(make_far_dir(), "f");
@@ -252,6 +277,16 @@ TEST(access_ends_when_the_directory_of_a_nearby_link_is_moved_out)
     T_ERRNO(EIO, try_read());
 }
 
+TEST(the_sweep_ties_an_idle_writer_to_its_far_link)
+{
+    const fs_ino far = make_far_dir();
+    link_by_other(make_dir(second.v, far, "e"), "f");
+    remove_link(d, "f");
+    guests_tick(node.guests, clock_deadline(10000));
+    move_by_other(far, "e", node.bob_ino, "e");
+    T_ERRNO(EIO, k_write(guest, f, fh, "bad"));
+}
+
 static void swap_for_another_file(void *arg UNUSED)
 {
     move_by_other(d, "f", node.bob_ino, "private");
@@ -272,6 +307,8 @@ T_MAIN(LINKED(it_survives_the_removal_of_its_directory_by_the_guest),
        LINKED(it_survives_a_new_link_by_another_mount),
        LINKED(writers_get_no_error_while_links_are_removed),
        LINKED(the_name_under_which_it_was_opened_needs_no_search),
+       LINKED(a_writers_unlink_and_close_need_no_full_search),
+       LINKED(a_writer_with_a_far_link_survives_an_immediate_handover),
        LINKED(it_can_be_linked_if_it_has_another_link_inside),
        LINKED(it_cannot_be_linked_from_outside), LINKED(access_ends_with_the_last_close),
        LINKED(access_ends_when_the_guests_directory_is_replaced),
@@ -280,4 +317,5 @@ T_MAIN(LINKED(it_survives_the_removal_of_its_directory_by_the_guest),
        LINKED(access_ends_when_another_mount_unlinks_it),
        LINKED(access_ends_when_another_guest_of_the_node_renames_it),
        LINKED(access_ends_when_the_directory_of_a_nearby_link_is_moved_out),
+       LINKED(the_sweep_ties_an_idle_writer_to_its_far_link),
        LINKED(an_unlink_that_a_move_overtakes_keeps_nothing))
