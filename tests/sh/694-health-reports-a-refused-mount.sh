@@ -27,5 +27,6 @@ say "so it is with a certificate of a former authority"
 mkdir old && cp -p cluster/ca.crt cluster/client.* old && sed -i "s|$T/cluster/|$T/old/|" old/client.conf || fail "copy"
 mount_with stale -o conf="$T/old/client.conf" || fail "mount"
 { ctl cert rotate && ctl cert renew --all && ctl cert rotate --finish; } >cert.log || fail "rotate"
-wait_for 60 has_logged stale authority && wait_for 30 notices '> 0' || fail "$(ctl health)"
+# The node loads its new files only when somebody connects, as health does.
+wait_for 60 notices '> 0' && wait_for 30 has_logged stale authority || fail "$(ctl health)"
 cp cluster/ca.crt cluster/client.crt old && wait_for 60 notices '== 0' || fail "$(ctl health)"
