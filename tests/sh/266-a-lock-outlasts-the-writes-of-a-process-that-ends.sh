@@ -16,7 +16,7 @@ ctl group create --gid 1 --members "n$(leader)" && ctl --timeout 60 group join 1
 ctl group create --gid 2 --members "n$hanging" && ctl --timeout 60 group join 2 >moved || fail "the second group"
 grep -q "1 shard: 1$" moved || fail "the second group has not got the second shard: $(cat moved)"
 cat >jobs.py <<'END'
-import fcntl, itertools, os, signal, sys, threading
+import fcntl, itertools, mmap, os, signal, sys, threading
 from callers import Program, await_all, new_file, start_calls, stopped
 
 node, mounts = int(sys.argv[1]), sys.argv[2:]
@@ -71,6 +71,23 @@ def child_is_killed(lock, out):
     fcntl.lockf(lock, fcntl.LOCK_UN)
 
 
+def killed_with_mapping_child(lock, out):
+    """Linux holds the child until its pages are stored."""
+    fcntl.lockf(lock, fcntl.LOCK_EX)
+    path = os.readlink(f"/proc/self/fd/{out}")
+    os.ftruncate(out, OFFSETS[-1] + 6)
+    os.close(out)
+    os.setpgid(0, 0)
+    if os.fork() == 0:
+        pages = mmap.mmap(new_file(path), 0)
+        pages.madvise(mmap.MADV_RANDOM)
+        for offset in OFFSETS:
+            pages[offset:offset + 6] = b"output"
+        yield
+        os.killpg(0, signal.SIGKILL)
+    signal.pause()
+
+
 def exit_beside_living_writer(lock, out):
     os.close(out)
     fcntl.lockf(lock, fcntl.LOCK_EX)
@@ -119,10 +136,13 @@ def run_to_end(programs):
     await_all("ended", Program.has_ended, programs)
 
 
-killed = [list(prepare(how)) for how in (killed_with_flock, killed_with_fcntl)]
+killed = [list(prepare(how)) for how in (killed_with_mapping_child, killed_with_flock, killed_with_fcntl)]
 waiting = [list(prepare(how)) for how in (child_is_killed, exit_after_thread)]
 later = [list(prepare(unlock_without_writes)) for _ in killed + waiting]
 beside = list(prepare(exit_beside_living_writer))
+for p in killed[0]:  # a mapping reads its pages first
+    p.go()
+    p.await_step()
 
 with stopped(node):
     for programs, witnesses in zip(killed + waiting, later):
