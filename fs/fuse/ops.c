@@ -27,15 +27,16 @@
 #define CAPABILITIES                                                                               \
     (FUSE_CAP_ASYNC_DIO | FUSE_CAP_ASYNC_READ | FUSE_CAP_ATOMIC_O_TRUNC |                          \
      FUSE_CAP_AUTO_INVAL_DATA | FUSE_CAP_CACHE_SYMLINKS | FUSE_CAP_DONT_MASK |                     \
-     FUSE_CAP_EXPORT_SUPPORT | FUSE_CAP_FLOCK_LOCKS | FUSE_CAP_IOCTL_DIR | FUSE_CAP_POSIX_ACL |    \
-     FUSE_CAP_POSIX_LOCKS)
+     FUSE_CAP_EXPORT_SUPPORT | FUSE_CAP_IOCTL_DIR | FUSE_CAP_POSIX_ACL)
+/* libfuse wants these if there are handlers for them. A mounted backup has none, so that its locks are local. */
+#define LOCK_CAPABILITIES (FUSE_CAP_FLOCK_LOCKS | FUSE_CAP_POSIX_LOCKS)
 
 static void op_init(void *userdata, struct fuse_conn_info *conn)
 {
     const struct daemon *d = userdata;
 
     conn->max_read = d->max_read; /* libfuse wants the option to be said twice */
-    conn->want = conn->capable & CAPABILITIES;
+    conn->want = (conn->capable & CAPABILITIES) | (conn->want & LOCK_CAPABILITIES);
     conn->max_write = (unsigned)MAX_IO;
     conn->max_readahead = (unsigned)MIN(MAX_IO, KIB(d->readahead_kib));
     /* Read-ahead and RELEASE: what waits for a group that is out of reach keeps its place. */
