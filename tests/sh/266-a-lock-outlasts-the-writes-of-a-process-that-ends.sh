@@ -136,36 +136,46 @@ def run_to_end(programs):
     await_all("ended", Program.has_ended, programs)
 
 
-killed = [list(prepare(how)) for how in (killed_with_mapping_child, killed_with_flock, killed_with_fcntl)]
+def step(programs):
+    for p in programs:
+        p.go()
+    for p in programs:
+        p.await_step()
+
+
+def assert_locked(programs):
+    run_to_end(witnesses.pop())  # meanwhile an early unlock would have arrived
+    early = [p.dir for p in programs if is_unlocked(p)]
+    assert not early, f"these have unlocked with unstored data: {early}"
+
+
+killed = [list(prepare(how)) for how in (killed_with_flock, killed_with_fcntl)]
 waiting = [list(prepare(how)) for how in (child_is_killed, exit_after_thread)]
-later = [list(prepare(unlock_without_writes)) for _ in killed + waiting]
-beside = list(prepare(exit_beside_living_writer))
-for p in killed[0]:  # a mapping reads its pages first
-    p.go()
-    p.await_step()
+beside, mapping = list(prepare(exit_beside_living_writer)), list(prepare(killed_with_mapping_child))
+witnesses = [list(prepare(unlock_without_writes)) for _ in killed + waiting]
+
+step(mapping)  # it reads its pages first
+with stopped(node):
+    run_to_end(mapping)
+    assert not any(map(is_unlocked, mapping)), "a lock has ended before the pages of a mapping were stored"
+await_all("unlocked", is_stored_once_unlocked, mapping, 60)
 
 with stopped(node):
-    for programs, witnesses in zip(killed + waiting, later):
-        if programs in killed:
-            run_to_end(programs)
-        else:
-            for p in programs:
-                p.go()
-            for p in programs:
-                p.await_step()
-            start_calls(programs)
-        run_to_end(witnesses)  # meanwhile an early unlock would have arrived
-        early = [p.dir for p in programs if is_unlocked(p)]
-        assert not early, f"these have unlocked with unstored data: {early}"
+    for programs in killed:
+        run_to_end(programs)
+        assert_locked(programs)
+    for programs in waiting:
+        step(programs)
+        start_calls(programs)
+        assert_locked(programs)
+    step(beside)
     for p in beside:
-        p.go()
-        p.await_step()
         write(new_file(f"{p.mount}/{p.out}"))
     run_to_end(beside)
     await_all("unlocked", is_unlocked, beside)
 await_all("unlocked", is_stored_once_unlocked, sum(killed + waiting, []), 60)
 await_all("ended", Program.has_ended, sum(waiting, []), 60)
-assert all(p.status == 0 for p in sum(waiting + later, beside))
+assert all(p.status == 0 for p in sum(waiting, beside))
 END
 # shellcheck disable=SC2086 # a list
 PYTHONPATH=$top/tests/lib python3 "$T/jobs.py" "$(node_pid "$hanging")" $kinds || fail "a lock has ended at the wrong time"

@@ -154,6 +154,27 @@ pid_t caller_thread_group(pid_t pid)
     return *cached = (pid_t)strtol(line + strlen("Tgid:"), NULL, 10);
 }
 
+bool caller_exists(pid_t process)
+{
+    return is_in_group(process, process);
+}
+
+bool caller_is_being_torn_down(pid_t process)
+{
+    g_autofree char *path = g_strdup_printf("/proc/%d/task", (int)process);
+    g_autoptr(GDir) threads = g_dir_open(path, 0, NULL);
+    char line[STATUS_LINE_MAX];
+
+    for (const char *name; threads && (name = g_dir_read_name(threads));) {
+        const pid_t thread = (pid_t)strtol(name, NULL, 10);
+        const enum caller_state state = caller_state(thread);
+        if ((state == CALLER_KILLED || state == CALLER_EXITS) &&
+            status_line(thread, "State:\t", line) && strchr("RD", line[strlen("State:\t")]))
+            return true;
+    }
+    return false;
+}
+
 bool caller_acts_as(pid_t pid, uid_t uid)
 {
     char line[STATUS_LINE_MAX];

@@ -13,7 +13,13 @@
 #define BRIEF_NS UINT64_C(10000000)
 _Static_assert(TRUST_NS < INTERRUPT_PATIENCE_NS, "no process is let go while it counts as alive");
 
-#define CANCEL_POLL_MS  10
+/* The pages of a shared mapping name no process. But Linux writes them back while it tears their process down. So one
+ * that has opened a file with O_RDWR counts as a writer of MAPPINGS, and an unlock waits for its teardown. That may
+ * hang on another filesystem, so the wait ends when no page has been written for TEARDOWN_NS. */
+#define MAPPINGS    UINT64_MAX /* instead of an inode and a handle */
+#define TEARDOWN_NS (5 * INTERRUPT_PATIENCE_NS)
+
+#define CANCEL_POLL_MS  50
 #define PRUNE_MIN       64
 #define UNKNOWN_PROCESS UINT32_MAX
 
@@ -27,7 +33,8 @@ struct writer {
 struct unlock_barrier {
     const struct barrier_ops *ops;
     void *mount;
-    _Atomic bool is_active; /* `held` is not empty */
+    _Atomic bool is_active;       /* `held` is not empty */
+    _Atomic unsigned page_writes; /* running WRITEs of mappings */
 
     pthread_mutex_t lock; /* guards what follows */
     pthread_cond_t ended; /* a request in `running` has */
@@ -56,8 +63,10 @@ static gboolean writer_equal(const void *a, const void *b)
 static gboolean is_stored(void *writer, void *value UNUSED, void *barrier)
 {
     const struct unlock_barrier *b = barrier;
+    const struct writer *w = writer;
 
-    return b->ops->is_stored(b->mount, ((const struct writer *)writer)->ino);
+    return w->ino == MAPPINGS ? !caller_exists((pid_t)w->process)
+                              : b->ops->is_stored(b->mount, w->ino);
 }
 
 static void add_writer(struct unlock_barrier *b, struct writer w)
@@ -120,6 +129,46 @@ static bool has_ended(struct unlock *u, uint32_t process)
     return false;
 }
 
+/* An ending process closes its files after its mappings are gone. */
+static bool is_unlocking(const struct unlock_barrier *b, uint32_t process)
+{
+    for (const GList *l = b->running.head; l; l = l->next) {
+        const struct barrier_request *r = l->data;
+        if (r->process == process && r->h->opcode == FUSE_FLUSH)
+            return true;
+    }
+    return false;
+}
+
+static int await_teardown(const struct unlock *u, uint32_t process)
+{
+    struct unlock_barrier *b = u->b;
+    uint64_t active_ns = clock_mono_ns();
+
+    for (unsigned ms = 1; !is_unlocking(b, process); ms = MIN(ms + 1, CANCEL_POLL_MS)) {
+        pthread_mutex_unlock(&b->lock);
+        const bool lasts = caller_is_being_torn_down((pid_t)process);
+        if (lasts)
+            g_usleep(ms * 1000UL);
+        pthread_mutex_lock(&b->lock);
+        if (b->page_writes > 0)
+            active_ns = clock_mono_ns();
+        if (!lasts || clock_mono_ns() - active_ns > TEARDOWN_NS)
+            break;
+        if (b->ops->is_cancelled(u->caller))
+            return -EINTR;
+    }
+    return 0;
+}
+
+static int store_file(const struct unlock *u, const struct writer *w)
+{
+    pthread_mutex_unlock(&u->b->lock);
+    const int r = u->b->ops->store(u->caller, w->ino, w->handle);
+    pthread_mutex_lock(&u->b->lock);
+    return r;
+}
+
 static int store_if_ended(struct unlock *u, const struct writer *w)
 {
     struct unlock_barrier *b = u->b;
@@ -130,9 +179,7 @@ static int store_if_ended(struct unlock *u, const struct writer *w)
             listed->alive_ns = u->request->began_ns;
         return 0;
     }
-    pthread_mutex_unlock(&b->lock);
-    const int r = b->ops->store(u->caller, w->ino, w->handle);
-    pthread_mutex_lock(&b->lock);
+    const int r = w->ino == MAPPINGS ? await_teardown(u, w->process) : store_file(u, w);
     if (r == 0)
         remove_writer(b, *w);
     return r;
@@ -315,13 +362,24 @@ void barrier_note_grant(const struct barrier_request *r)
     pthread_mutex_unlock(&b->lock);
 }
 
-/* The pages of a mapping name no process, and are not buffered. */
+static bool writes_pages(const struct fuse_in_header *h)
+{
+    const struct fuse_write_in *in = (const void *)(h + 1);
+
+    return h->opcode == FUSE_WRITE && (in->write_flags & FUSE_WRITE_CACHE);
+}
+
+static bool allows_mapping(const struct fuse_in_header *h)
+{
+    const struct fuse_open_in *in = (const void *)(h + 1); /* a CREATE begins with the flags, too */
+
+    return (h->opcode == FUSE_OPEN || h->opcode == FUSE_CREATE) &&
+           (in->flags & O_ACCMODE) == O_RDWR;
+}
+
 static bool is_change(const struct fuse_in_header *h, enum request_kind kind)
 {
-    if (h->opcode == FUSE_WRITE)
-        return !(((const struct fuse_write_in *)(const void *)(h + 1))->write_flags &
-                 FUSE_WRITE_CACHE);
-    return kind == REQUEST_CHANGES && !request_is_setlk(h);
+    return kind == REQUEST_CHANGES && !request_is_setlk(h) && !writes_pages(h);
 }
 
 void barrier_begin(struct unlock_barrier *b, struct barrier_request *r,
@@ -331,7 +389,9 @@ void barrier_begin(struct unlock_barrier *b, struct barrier_request *r,
     if (!b->is_active)
         return;
     r->began_ns = clock_mono_ns();
-    if (is_change(h, kind) || h->opcode == FUSE_FLUSH)
+    if (writes_pages(h))
+        b->page_writes++;
+    if (is_change(h, kind) || allows_mapping(h) || h->opcode == FUSE_FLUSH)
         r->process = (uint32_t)caller_thread_group((pid_t)h->pid);
     if (!is_change(h, kind))
         return;
@@ -345,9 +405,16 @@ void barrier_end(struct barrier_request *r, bool aborted)
     struct unlock_barrier *b = r->barrier;
     const struct fuse_in_header *h = r->h;
 
+    if (r->began_ns && writes_pages(h))
+        b->page_writes--;
     if (r->process == UNKNOWN_PROCESS)
         return;
     pthread_mutex_lock(&b->lock);
+    if (allows_mapping(h))
+        add_writer(b, (struct writer){.ino = MAPPINGS,
+                                      .handle = MAPPINGS,
+                                      .process = r->process,
+                                      .alive_ns = r->began_ns});
     if (h->opcode == FUSE_WRITE)
         add_writer(b, (struct writer){.ino = h->nodeid,
                                       .handle = request_handle(h),

@@ -43,7 +43,7 @@ struct barrier_request {
     struct unlock_barrier *barrier;
     const struct fuse_in_header *h;
     GList link;        /* data is NULL unless it is listed as running */
-    uint32_t process;  /* of a change or FLUSH */
+    uint32_t process;  /* of a change, a FLUSH or an open with O_RDWR */
     uint64_t began_ns; /* 0: the mount had no lock */
 };
 

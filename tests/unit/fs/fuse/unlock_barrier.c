@@ -17,6 +17,7 @@ static struct world {
     struct unlock_barrier *barrier;
     enum caller_state states[PROCESSES];
     uint64_t hidden_abort_ns;
+    uint64_t teardown_ns; /* passes with each look at one */
     unsigned proc_reads;
     unsigned stored; /* a bit for each inode */
 } w;
@@ -32,6 +33,17 @@ enum caller_state caller_state(pid_t pid)
 {
     w.proc_reads++;
     return w.states[pid];
+}
+
+bool caller_exists(pid_t process)
+{
+    return w.states[process] != CALLER_GONE;
+}
+
+bool caller_is_being_torn_down(pid_t process)
+{
+    now_ns += w.teardown_ns;
+    return w.states[process] == CALLER_KILLED;
 }
 
 pid_t caller_thread_group(pid_t pid)
@@ -67,6 +79,7 @@ struct call {
         struct fuse_lk_in lock;
         struct fuse_flush_in flush;
         struct fuse_write_in write;
+        struct fuse_open_in open;
     };
     struct barrier_request request;
 };
@@ -272,6 +285,22 @@ TEST(a_process_with_many_files_is_looked_up_once)
     assert_int_equal(w.proc_reads, 1);
 }
 
+TEST(an_unlock_waits_for_a_long_teardown_only_while_pages_are_written)
+{
+    struct call open = call_of(FUSE_OPEN, WRITER, OUTPUT), page = call_of(FUSE_WRITE, 0, OUTPUT);
+
+    open.open.flags = O_RDWR;
+    page.write.write_flags = FUSE_WRITE_CACHE;
+    write_under_lock(WRITER, CALLER_KILLED, LONG_NS);
+    T_OK(run(open));
+    assert_int_equal(lock(F_UNLCK), -EINTR);
+    w.teardown_ns = 60 * LONG_NS;
+    T_OK(start(&page));
+    assert_int_equal(lock(F_UNLCK), -EINTR);
+    barrier_end(&page.request, false);
+    T_OK(lock(F_UNLCK));
+}
+
 T_MAIN(T(an_unlock_waits_only_for_writers_that_have_ended),
        T(so_do_a_downgrade_and_the_unlock_of_a_part), T(so_does_the_release_of_the_locked_handle),
        T(a_close_waits_for_its_own_process_unless_that_is_seen_to_live),
@@ -284,4 +313,5 @@ T_MAIN(T(an_unlock_waits_only_for_writers_that_have_ended),
        T(after_a_restart_inherited_locks_wait_for_inherited_writes),
        T(a_process_that_inherits_that_id_is_refused_at_once_and_unlocks_nothing),
        T(a_later_lock_of_the_same_owner_on_other_bytes_waits_for_nothing),
-       T(a_process_with_many_files_is_looked_up_once))
+       T(a_process_with_many_files_is_looked_up_once),
+       T(an_unlock_waits_for_a_long_teardown_only_while_pages_are_written))
