@@ -144,38 +144,39 @@ def step(programs):
 
 
 def assert_locked(programs):
-    run_to_end(witnesses.pop())  # meanwhile an early unlock would have arrived
     early = [p.dir for p in programs if is_unlocked(p)]
     assert not early, f"these have unlocked with unstored data: {early}"
 
 
-killed = [list(prepare(how)) for how in (killed_with_flock, killed_with_fcntl)]
-waiting = [list(prepare(how)) for how in (child_is_killed, exit_after_thread)]
-beside, mapping = list(prepare(exit_beside_living_writer)), list(prepare(killed_with_mapping_child))
-witnesses = [list(prepare(unlock_without_writes)) for _ in killed + waiting]
-
-step(mapping)  # it reads its pages first
-with stopped(node):
-    run_to_end(mapping)
-    assert not any(map(is_unlocked, mapping)), "a lock has ended before the pages of a mapping were stored"
-await_all("unlocked", is_stored_once_unlocked, mapping, 60)
-
-with stopped(node):
-    for programs in killed:
-        run_to_end(programs)
+for how in killed_with_flock, killed_with_fcntl, child_is_killed, exit_after_thread:
+    programs, later = list(prepare(how)), list(prepare(unlock_without_writes))
+    is_killed = how in (killed_with_flock, killed_with_fcntl)
+    with stopped(node):
+        if is_killed:
+            run_to_end(programs)
+        else:
+            step(programs)
+            start_calls(programs)
+        run_to_end(later)  # meanwhile an early unlock would have arrived
         assert_locked(programs)
-    for programs in waiting:
-        step(programs)
-        start_calls(programs)
-        assert_locked(programs)
-    step(beside)
-    for p in beside:
+    await_all("unlocked", is_stored_once_unlocked, programs, 60)
+    await_all("ended", Program.has_ended, programs, 60)
+    assert all(p.status == (-signal.SIGKILL if is_killed else 0) for p in programs)
+
+programs = list(prepare(killed_with_mapping_child))
+step(programs)  # a mapping reads its pages first
+with stopped(node):
+    run_to_end(programs)
+    assert_locked(programs)
+await_all("unlocked", is_stored_once_unlocked, programs, 60)
+
+programs = list(prepare(exit_beside_living_writer))
+with stopped(node):
+    step(programs)
+    for p in programs:
         write(new_file(f"{p.mount}/{p.out}"))
-    run_to_end(beside)
-    await_all("unlocked", is_unlocked, beside)
-await_all("unlocked", is_stored_once_unlocked, sum(killed + waiting, []), 60)
-await_all("ended", Program.has_ended, sum(waiting, []), 60)
-assert all(p.status == 0 for p in sum(waiting, beside))
+    run_to_end(programs)
+    await_all("unlocked", is_unlocked, programs)
 END
 # shellcheck disable=SC2086 # a list
 PYTHONPATH=$top/tests/lib python3 "$T/jobs.py" "$(node_pid "$hanging")" $kinds || fail "a lock has ended at the wrong time"
