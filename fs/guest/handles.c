@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The open files and directories of a mount. */
+#include "cluster/base/log.h"
+#include "fs/data/data.h"
 #include "fs/guest/impl.h"
 
 /* The last reference closes the file. */
@@ -146,6 +148,31 @@ int handle_find(struct op *r, uint64_t number, int access, struct handle **ret)
     }
     pthread_mutex_unlock(&g->all->lock);
     return rc;
+}
+
+/* The mount probes its locks when it binds again, and then fences their processes. The handle must be gone by then,
+ * and no state may pass the loss off as an unlock, although requests still refer to the handle. */
+void handle_revoke(struct op *r, struct handle *h)
+{
+    struct guest *g = r->guest;
+
+    pthread_mutex_lock(&g->all->lock);
+    const bool was_open = g_hash_table_lookup(g->handles, &h->number) == h &&
+                          g_hash_table_remove(g->handles, &h->number);
+    const bool loses_locks = was_open && g_hash_table_contains(g->held, &h->ino);
+    const uint64_t ticket = g->binding.ticket;
+    if (loses_locks) {
+        g->epoch = 0;
+        inode_renew_opening(g, h->ino);
+    }
+    pthread_mutex_unlock(&g->all->lock);
+    if (!was_open)
+        return;
+    if (loses_locks && data_settle(r->volume, ticket, true) < 0) /* they may guard other files */
+        log_limited(LOG_WARN, "lock revoked",
+                    "a locked file has left a guest's subtree: writes under its lock may be late");
+    locks_released(r, h);
+    handle_unref(h);
 }
 
 void handle_close(struct op *r, uint64_t number)

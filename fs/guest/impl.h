@@ -225,7 +225,8 @@ bool inode_is_open(struct guest *g, fs_ino ino);
 bool inode_has_handles(const struct guest *g, fs_ino ino); /* the same with the lock held */
 uint64_t inode_opening(struct guest *g, fs_ino ino);       /* as in guest_file_state */
 void inode_forget(struct guest *g, uint64_t nodeid, uint64_t lookups);
-void inode_opened(struct guest *g, fs_ino ino); /* with the lock held, both */
+void inode_opened(struct guest *g, fs_ino ino); /* with the lock held, all three */
+void inode_renew_opening(struct guest *g, fs_ino ino);
 void inode_closed(struct guest *g, fs_ino ino);
 /* With the lock held, both. Marks an unlinked file that only references keep alive, and collects
  * the marked ones. */
@@ -311,6 +312,8 @@ GPtrArray *handles_list(struct guest *g);
 bool handles_can_write(struct guest *g, fs_ino ino); /* whether any of this file can */
 /* Closes it and releases its locks, as RELEASE does. */
 void handle_close(struct op *r, uint64_t number);
+/* The same against the mount's will. If the file is locked, that ends the mount's binding. */
+void handle_revoke(struct op *r, struct handle *h);
 /* Finds a handle of the request's inode and takes a reference. -EIO: it was lost or never existed; locks_lost.
  * access: O_RDONLY, O_WRONLY, or O_PATH for any; -EBADF if the handle does not allow it. */
 NODISCARD int handle_find(struct op *r, uint64_t number, int access, struct handle **ret);

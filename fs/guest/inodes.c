@@ -224,6 +224,14 @@ void inode_opened(struct guest *g, fs_ino ino)
         k->opening = siphash24(&g->owners, bytes_of(&k->used, sizeof(k->used))) | 1;
 }
 
+void inode_renew_opening(struct guest *g, fs_ino ino)
+{
+    struct guest_inode *k = g_hash_table_lookup(g->inodes, &ino);
+
+    if (k)
+        k->opening += 2; /* it stays odd, and so is never 0 */
+}
+
 void inode_closed(struct guest *g, fs_ino ino)
 {
     struct guest_inode *k = g_hash_table_lookup(g->inodes, &ino);
@@ -343,9 +351,9 @@ void inodes_sweep(struct op *r, uint64_t now_ns)
             continue;
         g_autoptr(GPtrArray) handles = handles_list(r->guest);
         for (guint k = 0; k < handles->len; k++) {
-            const struct handle *h = handles->pdata[k];
+            struct handle *h = handles->pdata[k];
             if (h->ino == ino)
-                handle_close(r, h->number);
+                handle_revoke(r, h);
         }
     }
 }

@@ -27,6 +27,28 @@ expect_fail ln -L /dev/fd/3 guest/back -- "No such file" || exit 1
 mv kv/outside/log kv/outside/private && echo secret >>kv/outside/private || fail "mv"
 expect_fail append 3 8 -- "Input/output error" || exit 1
 
+say "a process whose write lock leaves with the file is fenced until it closes that; others go on"
+exec 6>guest/bystander 7>guest/kept
+flock 7 && append 6 before || fail "the bystander"
+perl -e '
+    open(my $lock, ">", "guest/lock") or die "open: $!";
+    flock($lock, 2) or die "flock: $!";
+    open(my $out, ">", "guest/output") or die "open: $!";
+    syswrite($out, "early") or die "write: $!";
+    rename("kv/d/lock", "kv/outside/lock") or die "rename: $!";
+    open(my $rival, "<", "kv/outside/lock") or die "open: $!";
+    alarm 60;
+    flock($rival, 2) or die "flock: $!";
+    !syswrite($out, "late") && $!{EIO} or die "it can write";
+    !open(my $new, ">", "guest/new") && $!{EIO} or die "it can create";
+    close($lock);
+    open($new, ">", "guest/new") or die "after the close: $!";
+' || fail "the fence"
+append 6 after && ! flock -n kv/d/kept true || fail "the bystander"
+exec 6>&- 7>&-
+same "$(cat kv/d/bystander kv/d/output | xargs)" "before after early" "the files"
+wait_for 20 flock -n kv/d/kept true || fail "the bystander's unlock"
+
 say "files with a link inside survive a drain"
 first=$(sed -n 's/.*served by=n\([0-9]\).*/\1/p' guest.log | tail -n 1)
 ctl node drain "n$first" >/dev/null && wait_for 20 grep -q "instead=n$first" guest.log || fail "drain"
