@@ -108,6 +108,17 @@ char *mount_table_format(const GPtrArray *table)
 
 /* --- lines --- */
 
+bool mount_line_is_malformed(const struct mount_line *line)
+{
+    const char *at = line->text->str + line->options_end;
+    for (unsigned i = 0; i < 2; i++) {
+        g_autofree char *field = take_field(&at);
+        if (*field && !g_ascii_string_to_signed(field, 10, INT64_MIN, INT64_MAX, NULL, NULL))
+            return true;
+    }
+    return false;
+}
+
 bool mount_line_is_raftfs(const struct mount_line *line)
 {
     return g_str_equal(line->program, "raftfs") || g_str_has_suffix(line->program, "/raftfs");

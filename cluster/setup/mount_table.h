@@ -35,6 +35,8 @@ struct mount_line *mount_table_bound(const GPtrArray *fstab, const struct mount_
 /* The line of the cluster that `line` mounts or binds, or NULL. Private stores and backups are none. */
 const struct mount_line *mount_table_cluster(const GPtrArray *fstab, const struct mount_line *line);
 
+/* Does mount(8) ignore it, because its fifth or sixth field is not a number? */
+bool mount_line_is_malformed(const struct mount_line *line);
 /* In any form that mount(8) accepts. cluster/install/generator.sh has the same rule. */
 bool mount_line_is_raftfs(const struct mount_line *line);
 /* The configuration file of the cluster that it mounts, or NULL; g_free it. */

@@ -65,9 +65,17 @@ for line in "raftfs#$conf /mnt/kv fuse rw" "$(command -v raftfs) /mnt/kv fuse3 c
     raftfsctl fstab remove /mnt/kv >remove.log 2>&1 && ! mountpoint -q /mnt/kv || fail "remove $line"
 done
 
-say "update names a line that it cannot handle, and secures the others"
-for line in "raftfs-new#$conf /mnt/new fuse" "$conf mnt/new fuse.raftfs"; do
-    printf '%s\n' "$line" "$conf /mnt/kv fuse.raftfs noauto" >/etc/fstab
-    expect_fail raftfsctl fstab update -- "line 1 ($line)"
-    grep -q noauto,nosuid /etc/fstab || fail "$(cat /etc/fstab)"
-done
+say "update names each line that it cannot handle, and secures the others"
+ln -s kv /mnt/link && cat >/etc/fstab <<END || fail "fstab"
+raftfs-new#$conf /mnt/new fuse
+$conf mnt/new fuse.raftfs
+$conf /mnt/link fuse.raftfs noauto
+$conf /mnt/noted fuse.raftfs _netdev # note
+$conf /mnt/noted fuse.raftfs noauto 0 # note
+$conf /mnt/kv fuse.raftfs noauto 0 0 # note
+tmpfs /mnt/other tmpfs noauto # note
+END
+expect_fail raftfsctl fstab update -- "line 2 ($conf mnt/new fuse.raftfs)"
+same "$(sed 's/.*, line \([0-9]\) .*/\1/' .err | xargs)" "1 2 3 4 5" "the named lines"
+grep -q 'noauto,nosuid,nodev 0 0' /etc/fstab || fail "$(cat /etc/fstab)"
+! grep -E 'Not a directory|noted (now has|is mounted)' .out || fail "a misleading report"

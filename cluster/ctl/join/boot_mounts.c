@@ -141,7 +141,8 @@ int boot_mounts_secure(const char *point, GString *report, struct errmsg *msg)
         struct errmsg why;
         if (mount_line_is_for_users(line))
             continue;
-        if (mount_table_restrict(s.fstab, line)) {
+        /* What looks like the options of a malformed line may be a comment. */
+        if (!mount_line_is_malformed(line) && mount_table_restrict(s.fstab, line)) {
             err = save(&s, msg);
             if (err < 0)
                 return err;
@@ -153,7 +154,8 @@ int boot_mounts_secure(const char *point, GString *report, struct errmsg *msg)
                                    "warning: %s keeps its options until it is mounted again: %s\n",
                                    line->target, why.text);
         /* fusermount3 demands that a user who mounts may write to the mount point. */
-        if (!mount_line_has(line, "setuid") && mount_point_protect(line->target, &why) < 0)
+        if (!mount_line_has(line, "setuid") && mount_point_protect(line->target, &why) < 0 &&
+            check_real_path(s.fstab, line, &why) == 0) /* a link was reported above */
             g_string_append_printf(
                 report, "warning: while %s is not mounted, writes reach the local disk: %s\n",
                 line->target, why.text);
@@ -167,6 +169,10 @@ static int check_line(const GPtrArray *fstab, const struct mount_line *line, str
         return errmsg_set(msg, -ERR_CONFIG,
                           "cannot tell whether it mounts a cluster: add nosuid,nodev to its "
                           "options, and mount it again");
+    if (mount_table_cluster(fstab, line) && mount_line_is_malformed(line))
+        return errmsg_set(msg, -ERR_CONFIG,
+                          "mount(8) ignores it, since only numbers may follow the options: remove "
+                          "any comment or stray blank, and repeat the command");
     if (!mount_table_cluster(fstab, line) || mount_line_is_for_users(line))
         return 0;
     if (line->target[0] != '/')
@@ -175,17 +181,18 @@ static int check_line(const GPtrArray *fstab, const struct mount_line *line, str
     return check_real_path(fstab, line, msg);
 }
 
-int boot_mounts_check(struct errmsg *msg)
+int boot_mounts_check(GPtrArray *problems, struct errmsg *msg)
 {
     g_autoptr(GPtrArray) fstab = NULL;
     int err = mount_table_read(MOUNT_FSTAB, &fstab, msg);
     for (guint i = 0; err == 0 && i < fstab->len; i++) {
         const struct mount_line *line = fstab->pdata[i];
-        if (check_line(fstab, line, msg) < 0) {
+        struct errmsg why;
+        if (check_line(fstab, line, &why) < 0) {
             /* Without the options, which may have secrets. */
             g_autofree char *head = g_strndup(line->text->str, line->type_end);
-            return errmsg_prefix(msg, -ERR_CONFIG, MOUNT_FSTAB ", line %u (%s)", i + 1,
-                                 SHORT_PATH(head));
+            g_ptr_array_add(problems, g_strdup_printf(MOUNT_FSTAB ", line %u (%s): %s", i + 1,
+                                                      SHORT_PATH(head), why.text));
         }
     }
     return err;
@@ -203,7 +210,8 @@ int boot_mounts_start(const char *point, bool at_once, GString *report, struct e
         const struct mount_line *line = s.lines->pdata[i];
         const char *path = line->target;
         struct errmsg why;
-        if (mount_table_cluster(s.fstab, line) != line)
+        if (mount_table_cluster(s.fstab, line) != line ||
+            (!at_once && mount_line_is_malformed(line)))
             continue;
         const bool was_mounted = is_mounted(getpid(), path);
         if (!was_mounted && mount_line_has(line, "x-systemd.automount") &&

@@ -13,8 +13,8 @@
 /* Forbids setuid programs and devices, also in running mounts, and protects the mount points. One that
  * cannot be protected only gives a warning. */
 NODISCARD int boot_mounts_secure(const char *point, GString *report, struct errmsg *msg);
-/* -ERR_CONFIG names the first line that boot_mounts_secure cannot handle. */
-NODISCARD int boot_mounts_check(struct errmsg *msg);
+/* Appends a message for each line that boot_mounts_secure cannot handle; g_free them. */
+NODISCARD int boot_mounts_check(GPtrArray *problems, struct errmsg *msg);
 /* Lets systemd, which must run, mount in the background. `at_once` first waits for one attempt. */
 NODISCARD int boot_mounts_start(const char *point, bool at_once, GString *report,
                                 struct errmsg *msg);
