@@ -6,8 +6,10 @@
 #include <sys/eventfd.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/fd.h"
+#include "cluster/base/log.h"
 #include "cluster/base/net/refusal_mark.h"
 #include "cluster/base/periodic.h"
+#include "cluster/base/text/shorten.h"
 #include "cluster/setup/mount_table.h"
 
 #define MOUNTS   "/proc/self/mounts"
@@ -20,6 +22,7 @@ struct mount_watch {
     int mounts_fd, stop_fd;
     uint64_t cluster;
     uint64_t complete_ms; /* when no mount was missing last */
+    GHashTable *logged;   /* the mount points that were refused at the last count */
     _Atomic unsigned unsafe, missing, refused;
 };
 
@@ -41,20 +44,33 @@ static bool is_expected(const GPtrArray *fstab, const struct mount_line *line)
            (line == cluster || !mount_line_has(line, "x-systemd.automount"));
 }
 
+/* Only a number reaches `health`, so the log names each mount point, once. */
+static unsigned count_refused(struct mount_watch *w, const GPtrArray *mounts)
+{
+    g_autoptr(GHashTable) before = w->logged;
+    w->logged = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    for (guint i = 0; i < mounts->len; i++) {
+        const struct mount_line *mount = mounts->pdata[i];
+        if (!mount_line_is_raftfs(mount) || !refusal_mark_exists(w->cluster, mount->target))
+            continue;
+        g_hash_table_add(w->logged, g_strdup(mount->target));
+        if (!before || !g_hash_table_contains(before, mount->target))
+            log_event(LOG_WARN, "mount-refused at=%s", SHORT_PATH(mount->target));
+    }
+    return g_hash_table_size(w->logged);
+}
+
 static void count(struct mount_watch *w)
 {
     g_autoptr(GPtrArray) fstab = NULL;
     g_autoptr(GPtrArray) mounts = NULL;
-    unsigned unsafe = 0, missing = 0, refused = 0;
+    unsigned unsafe = 0, missing = 0;
     if (mount_table_read(MOUNTS, &mounts, NULL) < 0)
         return;
     if (mount_table_read(MOUNT_FSTAB, &fstab, NULL) < 0)
         fstab = mount_table_parse("");
-    for (guint i = 0; i < mounts->len; i++) {
-        const struct mount_line *mount = mounts->pdata[i];
-        unsafe += is_unsafe(fstab, mount);
-        refused += mount_line_is_raftfs(mount) && refusal_mark_exists(w->cluster, mount->target);
-    }
+    for (guint i = 0; i < mounts->len; i++)
+        unsafe += is_unsafe(fstab, mounts->pdata[i]);
     for (guint i = 0; i < fstab->len; i++) {
         const struct mount_line *line = fstab->pdata[i];
         missing += is_expected(fstab, line) && !mount_table_has_raftfs(mounts, line->target);
@@ -62,7 +78,7 @@ static void count(struct mount_watch *w)
     if (missing == 0)
         w->complete_ms = clock_mono_ms();
     w->unsafe = unsafe;
-    w->refused = refused;
+    w->refused = count_refused(w, mounts);
     w->missing = clock_mono_ms() - w->complete_ms >= GRACE_MS ? missing : 0;
 }
 
@@ -98,6 +114,8 @@ void mount_watch_destroy(struct mount_watch *w)
     periodic_stop(&w->thread);
     close_fd(&w->mounts_fd);
     close_fd(&w->stop_fd);
+    if (w->logged)
+        g_hash_table_unref(w->logged);
     g_free(w);
 }
 

@@ -19,6 +19,10 @@ for name in writer reader guest; do ctl cert revoke $name >cert.log 2>&1 || fail
 for name in writer reader guest; do wait_for 60 has_logged $name revoked || fail "$name"; done
 wait_for 30 notices '> 0' || fail "$(ctl health)"
 
+say "the notice leads to the mount points and their logs"
+ctl health | grep "node's log.*log= file" || fail "$(ctl health)"
+for name in writer reader guest; do wait_for 30 grep "mount-refused at=$T/$name" n1.log || fail "$name"; done
+
 say "a new key or an unmount ends the notice"
 ctl cert add writer >cert.log && unmount "$T/reader" && unmount "$T/guest" || fail "the remedies"
 wait_for 60 notices '== 0' || fail "$(ctl health)"

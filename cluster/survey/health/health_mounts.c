@@ -21,8 +21,9 @@ void health_mounts(const struct health_view *v, GArray *ret)
         if (n->reply && status_counter(n->reply, "mounts_refused", 0) > 0)
             findings_add(ret, HEALTH_WELL, "mount-refused", n->node,
                          "a mount on the machine of n%u is refused, probably for a revoked or "
-                         "expired certificate; see there: journalctl -t raftfs, and \"Revoked "
-                         "mounts\" in raftfsctl(8)",
+                         "expired certificate; the node's log has the mount point, and the mount's "
+                         "log (its log= file, or else journalctl -t raftfs) the reason; see "
+                         "\"Revoked mounts\" in raftfsctl(8)",
                          n->node);
     }
 }
