@@ -394,8 +394,15 @@ static bool find_holder(const struct ctl *ctl, const char *dir, const char *name
     }
     (void)forget_new_key(all, abandoned_key);
     const struct known_cert *cert = cert_name_resolve(all, dir, name, &msg);
-    if (!cert)
-        return ctl_error("%s", msg.text), false;
+    if (!cert) {
+        g_autofree char *others = cert_name_other_keys(all, name);
+        (void)ctl_error("%s", msg.text);
+        if (others[0])
+            (void)ctl_error("to replace a valid one, copy its %s.crt from its issuer or holder to "
+                            "%s, and repeat this command",
+                            name, dir);
+        return false;
+    }
     if (!g_str_equal(cert->name, name))
         return ctl_error("cert replace: give a name; only `cert revoke` takes a key"), false;
     if (!cert->has_file)

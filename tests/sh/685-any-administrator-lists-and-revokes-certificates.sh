@@ -47,6 +47,12 @@ ops cert add pair && key=$(key_of pair) && ops cert revoke pair || fail "revoke 
 for verb in revoke replace; do expect_fail ops cert $verb pair -- "keys: $key"; done
 has_access cluster pair || fail "the namesake was revoked"
 
+say "a refused replacement tells how to replace the valid one, whether or not the revoked file was put aside"
+expect_fail ops cert replace pair -- "copy its pair.crt"
+cp cluster/pair.crt second && ops cert replace pair && has_access second pair && is_locked_out cluster pair || fail "put aside"
+expect_fail ctl cert replace pair -- "copy its pair.crt"
+cp second/pair.crt cluster && ctl cert replace pair && has_access cluster pair && is_locked_out second pair || fail "outdated"
+
 say "cert add does not reuse a revoked file, and its advice works"
 add machine-n2
 key=$(key_of machine-n2) && ops cert revoke "$key" || fail "revoke machine-n2"
