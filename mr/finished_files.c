@@ -4,8 +4,14 @@
 #include "cluster/base/level.h"
 #include "mr/glob.h"
 
-int finished_files_of_task(const struct batch_run *r, const struct task_record *t,
-                           struct bytes splits, GArray *to)
+struct unfinished_file {
+    struct split_record input;
+    bool failed;
+};
+
+/* unfinished: of struct unfinished_file; or NULL. */
+static int classify_files(const struct batch_run *r, const struct task_record *t,
+                          struct bytes splits, GArray *to, GArray *unfinished)
 {
     struct journal *saved CLEANUP(journal_destroy) = journal_create();
     struct split_record *inputs;
@@ -16,14 +22,23 @@ int finished_files_of_task(const struct batch_run *r, const struct task_record *
     for (uint32_t i = 0; i < n && rc == 0; i++) {
         const struct item_key key = item_key_of_file(&inputs[i]);
         const struct journal_entry *x = journal_claim(saved, &key);
-        if (!x && t->winner)
-            g_array_append_vals(to, &(struct finished_file){inputs[i]}, 1);
+        const bool recorded = x;
         while (x && x->state != ITEM_DONE)
             x = journal_claim(saved, &key);
         if (x)
             g_array_append_vals(to, &(struct finished_file){inputs[i], *x}, 1);
+        else if (!recorded && t->winner)
+            g_array_append_vals(to, &(struct finished_file){inputs[i]}, 1);
+        else if (unfinished)
+            g_array_append_vals(unfinished, &(struct unfinished_file){inputs[i], recorded}, 1);
     }
     return rc;
+}
+
+int finished_files_of_task(const struct batch_run *r, const struct task_record *t,
+                           struct bytes splits, GArray *to)
+{
+    return classify_files(r, t, splits, to, NULL);
 }
 
 /* --- deleted inputs --------------------------------------------------------------------------- */
@@ -32,7 +47,7 @@ struct search {
     const struct batch_run *run;
     GHashTable *paths; /* of the listing, and of what was found so far */
     GHashTable *files; /* of the listing, by inode */
-    GArray *found;
+    GArray *found, *unfinished;
     struct errmsg *msg;
 };
 
@@ -81,16 +96,31 @@ static int search_task(struct search *s, const struct task_record *t, struct byt
     if (i == n)
         return rc;
     g_autoptr(GArray) finished = g_array_new(FALSE, FALSE, sizeof(struct finished_file));
-    rc = finished_files_of_task(s->run, t, splits, finished);
+    rc = classify_files(s->run, t, splits, finished, s->unfinished);
     return rc < 0 ? rc : add_missing(s, finished);
 }
 
+/* This comes last, because after an interrupted plan another task may have the result of an item. */
+static struct dropped_files count_dropped(const struct search *s)
+{
+    struct dropped_files n = {0};
+    for (guint i = 0; i < s->unfinished->len; i++) {
+        const struct unfinished_file *f = &g_array_index(s->unfinished, struct unfinished_file, i);
+        if (is_missing(s, &f->input)) {
+            n.all++;
+            n.untried += !f->failed;
+        }
+    }
+    return n;
+}
+
 int finished_files_deleted(const struct batch_run *r, const GArray *listing, const GArray *more,
-                           GArray *to, struct errmsg *msg)
+                           GArray *to, struct dropped_files *ret_dropped, struct errmsg *msg)
 {
     g_autoptr(GHashTable) paths = g_hash_table_new(g_str_hash, g_str_equal);
     g_autoptr(GHashTable) files = glob_file_set_create();
-    struct search s = {r, paths, files, to, msg};
+    g_autoptr(GArray) unfinished = g_array_new(FALSE, FALSE, sizeof(struct unfinished_file));
+    struct search s = {r, paths, files, to, unfinished, msg};
     for (guint i = 0; i < listing->len; i++) {
         struct glob_file *f = &g_array_index(listing, struct glob_file, i);
         g_hash_table_add(paths, (void *)(uintptr_t)f->path);
@@ -112,5 +142,7 @@ int finished_files_deleted(const struct batch_run *r, const GArray *listing, con
         rc = -ERR_CORRUPT;
     for (size_t i = 0; i < n_tasks && rc == 0; i++)
         rc = search_task(&s, &tasks[i].rec, splits[i].value);
+    if (rc == 0)
+        *ret_dropped = count_dropped(&s);
     return rc == -ERR_CORRUPT ? errmsg_set(msg, -ERR_CONFIG, RESUME_INCOMPLETE) : rc;
 }

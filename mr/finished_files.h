@@ -18,6 +18,12 @@ struct finished_file {
     struct journal_entry entry; /* id 0: its task has finished, but has saved no entry for it */
 };
 
+/* The unfinished items whose input is gone. */
+struct dropped_files {
+    uint32_t all;
+    uint32_t untried; /* no failure of these is recorded */
+};
+
 /* A run of a job. All is borrowed; the text of results is in the arena. */
 struct batch_run {
     struct state *state;
@@ -32,4 +38,5 @@ NODISCARD int finished_files_of_task(const struct batch_run *r, const struct tas
 /* Appends those of all tasks, and of `more`, that the listing (of struct glob_file) has neither by path nor by inode.
  * `more` may be NULL. -ERR_CONFIG with msg: their results could not be kept. */
 NODISCARD int finished_files_deleted(const struct batch_run *r, const GArray *listing,
-                                     const GArray *more, GArray *to, struct errmsg *msg);
+                                     const GArray *more, GArray *to,
+                                     struct dropped_files *ret_dropped, struct errmsg *msg);

@@ -41,6 +41,7 @@ enum glob_skip {
     GLOB_REPEATED,       /* not left out: a further name of a file */
     GLOB_OWN_OUTPUT,     /* not left out: a file in `output` */
     GLOB_DELETED,        /* not found, but added by a resume (mr/finished_files.h) */
+    GLOB_DROPPED,        /* not found by a resume, and unfinished */
     GLOB_SKIPS
 };
 

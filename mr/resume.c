@@ -5,11 +5,17 @@
 #include <inttypes.h>
 #include "cluster/base/level.h"
 
+static bool has_counted(const struct job_record *j, const char *name)
+{
+    return counters_get(j->counters, j->n_counters, name, 0) > 0;
+}
+
 bool resume_has_work(const struct state *st, const struct job_record *j)
 {
     struct spec *spec CLEANUP(spec_destroy) = NULL;
     const bool unfinished =
-        j->error.n || counters_get(j->counters, j->n_counters, SKIPPED_PREFIX "records", 0);
+        j->error.n || has_counted(j, SKIPPED_PREFIX "records") ||
+        (has_counted(j, DROPPED_FILES_COUNTER) && has_counted(j, SKIPPED_PREFIX "empty-patterns"));
     return unfinished && client_level(st->client) >= LEVEL_9 &&
            spec_parse("spec", (const char *)j->spec.p, j->spec.n, &spec, NULL) == 0 &&
            spec_is_resumable(spec);

@@ -16,7 +16,11 @@ static inline bool spec_is_resumable(const struct spec *s)
     return s->each && s->stages == 1 && !s->reduce.text && !s->check;
 }
 
-/* True if the job is of that kind, and has failed, was killed, or has skipped items. */
+/* Of a job: the unfinished items that its last resume has left out, because their input file is gone. */
+#define DROPPED_FILES_COUNTER "raftfs\tdropped-files"
+
+/* True if the job is of that kind, and has failed, was killed, or has skipped items. Also if it has dropped items while
+ * a pattern matched nothing, since their directory may come back. */
 bool resume_has_work(const struct state *st, const struct job_record *j);
 #define RESUME_LIMITS "timeout, memory, tries or skip-bad" /* that `resume` can set */
 /* Appends the commands to the error of a job that has just ended, if it can be resumed. */

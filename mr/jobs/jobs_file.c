@@ -10,6 +10,7 @@
 #include "cluster/base/clock.h"
 #include "cluster/client/snapshots.h"
 #include "fs/acl/acl.h"
+#include "mr/journal_rows.h"
 #include "mr/own_snapshot.h"
 #include "mr/resume.h"
 #include "mr/stage.h"
@@ -152,6 +153,44 @@ static struct job_progress progress_of_spec(const struct job_record *j)
     return (struct job_progress){.stages = spec->stages, .notes_reduces = text_notes_reduces(spec)};
 }
 
+/* Adds the items of this task whose results a resume would keep. */
+static int add_saved_items(struct state *st, struct bytes name, const struct job_record *j,
+                           const struct state_task *t, uint64_t *sum)
+{
+    const struct task_record *r = &t->rec;
+    if (r->winner) {
+        const uint64_t all = text_progress_of(t, 1, NULL, 0).items_done;
+        *sum += all - MIN(all, counters_get(r->counters, r->n_counters, SKIPPED_PREFIX "records", 0));
+        return 0;
+    }
+    if (!r->started && !j->resumed)
+        return 0;
+    struct arena a CLEANUP(arena_finish) = {0};
+    struct journal *saved CLEANUP(journal_destroy) = journal_create();
+    int rc = journal_rows_load(st, &a, name, j->epoch, r, saved);
+    uint64_t done = 0;
+    for (guint i = 0; i < saved->entries->len; i++)
+        done += ((const struct journal_entry *)saved->entries->pdata[i])->state == ITEM_DONE;
+    *sum += MIN(done, r->items);
+    return rc;
+}
+
+/* The records of a killed or failed job keep their running attempts, and heartbeats count items that were never saved. */
+static int settle_progress(struct state *st, struct bytes name, const struct job_record *j,
+                           struct job_progress *p)
+{
+    p->map.waiting += p->map.running;
+    p->reduce.waiting += p->reduce.running;
+    p->map.running = p->reduce.running = 0;
+    if (!resume_has_work(st, j))
+        return 0;
+    int rc = 0;
+    p->map.items_done = 0;
+    for (uint32_t i = 0; i < j->maps && rc == 0; i++)
+        rc = add_saved_items(st, name, j, &p->maps[i], &p->map.items_done);
+    return rc;
+}
+
 static int load_progress(struct state *st, struct arena *a, struct bytes name,
                          const struct job_record *j, struct job_progress *ret)
 {
@@ -190,7 +229,7 @@ static int load_progress(struct state *st, struct arena *a, struct bytes name,
     ret->map = text_progress_of(maps, j->maps, r, running->len);
     ret->reduce = text_progress_of(reduces, j->reduces, r, running->len);
     g_array_unref(running);
-    return 0;
+    return j->state == JOB_KILLED || j->state == JOB_FAILED ? settle_progress(st, name, j, ret) : 0;
 }
 
 /* The coordinator decides by the same rule. An incremental job has found no change if its result is younger than

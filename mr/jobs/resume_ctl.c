@@ -129,8 +129,9 @@ static int check_deleted(struct submit *s, const struct job_record *j, const str
     g_autoptr(GArray) deleted = g_array_new(FALSE, FALSE, sizeof(struct finished_file));
     const struct glob_request q = {s->o->v, s->who, spec->inputs, LIST_MS, .all_empty = true};
     const struct batch_run run = {&s->st, &s->arena, s->name, j->epoch};
+    struct dropped_files dropped;
     int rc = glob_inputs(&q, &s->arena, files, &s->msg);
-    return rc < 0 ? rc : finished_files_deleted(&run, files, NULL, deleted, &s->msg);
+    return rc < 0 ? rc : finished_files_deleted(&run, files, NULL, deleted, &dropped, &s->msg);
 }
 
 static int check_job(struct submit *s, const struct job_record *j)

@@ -242,6 +242,10 @@ void text_status(GString *s, struct bytes name, const struct job_record *j,
     const uint64_t deleted = counter_of(j, DELETED_COUNTER);
     if (deleted)
         g_string_append_printf(s, "deleted   %" PRIu64 " (input files whose results are kept)\n", deleted);
+    const uint64_t dropped = counter_of(j, DROPPED_FILES_COUNTER);
+    if (dropped)
+        g_string_append_printf(s, "dropped   %" PRIu64 " (unfinished items whose input file is gone)\n",
+                               dropped);
     text_updates(s, j);
     bool kept = j->ended_ns && !job_ended(j->state);
     if (kept)

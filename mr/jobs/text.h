@@ -11,7 +11,7 @@ struct job_progress {
     struct phase_progress {
         uint32_t all, done, running, waiting, failed; /* failed: attempts */
         uint64_t bytes, bytes_done;
-        uint64_t items, items_done; /* of `each`; skipped ones are done */
+        uint64_t items, items_done; /* of `each`; skipped ones are done, except in a killed or failed batch */
     } map, reduce;
     const struct state_task *maps; /* borrowed: map.all of them; or NULL */
     bool drained;    /* all nodes are, so no task begins */

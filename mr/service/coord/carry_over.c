@@ -123,6 +123,22 @@ static void merge_listing(struct carry_over *x, const GArray *listing)
         g_array_append_val(x->files, deleted[next].file);
 }
 
+/* The input may only have been moved, and a partial result must not pass for the whole. */
+static int check_empty_listing(const struct carry_over *x, struct errmsg *msg)
+{
+    const char *pattern = x->j->spec->inputs->pdata[0];
+    const unsigned needed = MIN(x->dropped.untried, SPEC_SKIP_MAX);
+    if (!x->deleted->len)
+        return errmsg_set(msg, -ERR_CONFIG, "input: %s matches no file", pattern);
+    if (needed <= x->j->spec->skip_bad)
+        return 0;
+    return errmsg_set(
+        msg, -ERR_CONFIG,
+        "input: %s matches no file, but not all items are finished (put the input back "
+        "and resume, or end without them: echo 'resume skip-bad: %u' >jobs/%.*s/ctl)",
+        pattern, needed, (int)x->j->name.n, (const char *)x->j->name.p);
+}
+
 int carry_over_init(struct carry_over *x, struct coord *c, const struct coord_job *j,
                     const GArray *listing, struct errmsg *msg)
 {
@@ -134,14 +150,11 @@ int carry_over_init(struct carry_over *x, struct coord *c, const struct coord_jo
                              .j = j};
     int rc = load_earlier_tries(x);
     if (rc == 0)
-        rc = finished_files_deleted(&run, listing, x->items, x->deleted, msg);
+        rc = finished_files_deleted(&run, listing, x->items, x->deleted, &x->dropped, msg);
     if (rc < 0)
         return rc;
     merge_listing(x, listing);
-    if (x->files->len)
-        return 0;
-    return errmsg_set(msg, -ERR_CONFIG, "input: %s matches no file",
-                      (const char *)j->spec->inputs->pdata[0]);
+    return listing->len ? 0 : check_empty_listing(x, msg);
 }
 
 void carry_over_finish(struct carry_over *x)

@@ -28,6 +28,7 @@ struct carry_over {
     GArray *files;   /* of struct glob_file: the listing with the deleted inputs */
     GArray *deleted; /* of struct finished_file */
     GArray *items;   /* likewise: the copies of this try and earlier ones */
+    struct dropped_files dropped;
     /* Private: */
     struct coord *c;
     const struct coord_job *j;
@@ -35,7 +36,8 @@ struct carry_over {
     guint stored; /* items */
 };
 
-/* -ERR_CONFIG with msg: results would be lost, or there is no input at all. Call carry_over_finish in any case. */
+/* -ERR_CONFIG with msg: results would be lost; or the listing is empty, and either nothing is finished or more items are
+ * untried than `skip-bad` allows. Call carry_over_finish in any case. */
 NODISCARD int carry_over_init(struct carry_over *x, struct coord *c, const struct coord_job *j,
                               const GArray *listing, struct errmsg *msg);
 void carry_over_finish(struct carry_over *x); /* accepts {0} */

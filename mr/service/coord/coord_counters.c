@@ -21,6 +21,7 @@ static const char *const listing_names[GLOB_SKIPS] = {
     [GLOB_SKIP_EMPTY] = SKIPPED_PREFIX "empty-files",
     [GLOB_REPEATED] = "raftfs\trepeated-files",
     [GLOB_DELETED] = DELETED_COUNTER,
+    [GLOB_DROPPED] = DROPPED_FILES_COUNTER,
     [GLOB_OWN_OUTPUT] = OWN_OUTPUT_REMARK,
 };
 

@@ -365,6 +365,7 @@ int coord_plan(struct coord *c, struct coord_job *j)
         with_deleted = *found;
         with_deleted.files = carry.files;
         with_deleted.skipped[GLOB_DELETED] = carry.deleted->len;
+        with_deleted.skipped[GLOB_DROPPED] = carry.dropped.all;
         found = &with_deleted;
     }
     if (rc == 0) {

@@ -64,6 +64,77 @@ TEST(all_inputs_may_be_deleted_with_their_directory)
     rig_end(&b.g);
 }
 
+/* 100 is finished, 101 has failed, and the two others have not run. Then their directory is moved away. */
+static void fail_without_input(struct batch *b)
+{
+    batch_begin(b, 1);
+    batch_files(b, 4);
+    batch_run(b, "each: file\noutput: /www/res\n", "done");
+    batch_flag(b, "bad-101", true);
+    batch_run(b, "each: file\ntries: 1\nmode: local\noutput: /www/res\noverwrite: yes\n", "failed");
+    T_OK(volume_rename(b->g.v, FS_ROOT, "in", FS_ROOT, "away", 0, &b->g.who));
+    batch_resume(b, "failed");
+}
+
+static void restore_input_and_finish(struct batch *b)
+{
+    T_OK(volume_rename(b->g.v, FS_ROOT, "away", FS_ROOT, "in", 0, &b->g.who));
+    batch_flag(b, "bad-101", false);
+    (void)batch_runs(b);
+    batch_resume(b, "done");
+    assert_string_equal(batch_runs(b), "101\n102\n103\n");
+    batch_expect_output(b, "100\n101\n102\n103\n");
+    assert_false(batch_says(b, "status", "dropped"));
+}
+
+TEST(without_any_input_unfinished_items_fail_the_resume_until_it_is_back)
+{
+    struct batch b;
+    fail_without_input(&b);
+    assert_true(rig_exists(&b.g, "/www/res/103"));
+    restore_input_and_finish(&b);
+    rig_end(&b.g);
+}
+
+TEST(skip_bad_lets_it_end_without_them_and_they_can_still_come_back)
+{
+    struct batch b;
+    fail_without_input(&b);
+    assert_true(batch_says(&b, "error", "echo 'resume skip-bad: 2' >jobs/x/ctl"));
+    T_OK(rig_ctl(&b.g, "x", "resume skip-bad: 2"));
+    assert_string_equal(rig_wait(&b.g, "x"), "done");
+    batch_expect_output(&b, "100\n");
+    assert_true(batch_says(&b, "status", "dropped   3 "));
+    restore_input_and_finish(&b);
+    rig_end(&b.g);
+}
+
+TEST(the_failed_item_may_be_deleted_with_all_finished_ones)
+{
+    struct batch b;
+    batch_begin(&b, 1);
+    batch_files(&b, 2);
+    batch_flag(&b, "bad-101", true);
+    batch_run(&b, "each: file\ntries: 1\nmode: local\n", "failed");
+    delete_files(&b, 100, 102);
+    batch_resume(&b, "done");
+    batch_expect_output(&b, "100\n");
+    assert_true(batch_says(&b, "status", "dropped   1 "));
+    rig_end(&b.g);
+}
+
+TEST(a_failed_batch_counts_no_skipped_item_as_done)
+{
+    struct batch b;
+    batch_begin(&b, 1);
+    batch_files(&b, 3);
+    batch_flag(&b, "bad-101", true);
+    batch_flag(&b, "bad-102", true);
+    batch_run(&b, "each: file\ntries: 1\nmode: local\nskip-bad: 1\n", "failed");
+    assert_true(batch_says(&b, "status", "items     3 done 1\n"));
+    rig_end(&b.g);
+}
+
 TEST(the_finished_items_of_a_failed_task_are_kept)
 {
     struct batch b;
@@ -71,9 +142,11 @@ TEST(the_finished_items_of_a_failed_task_are_kept)
     batch_files(&b, BATCH_ITEMS);
     batch_flag(&b, "bad-101", true);
     batch_run(&b, "each: file\ntries: 1\nmode: local\n", "failed");
+    assert_true(batch_says(&b, "status", "items     48 done 1\n"));
     delete_files(&b, 100, 99 + BATCH_ITEMS);
     batch_resume(&b, "done");
     batch_expect_output(&b, "100\n147\n");
+    assert_true(batch_says(&b, "status", "dropped   46 "));
     rig_end(&b.g);
 }
 
@@ -247,6 +320,10 @@ TEST(a_plan_may_be_interrupted_at_any_write)
 
 T_MAIN(T(results_keep_their_places_through_several_resumes_and_status_counts_them),
        T(all_inputs_may_be_deleted_with_their_directory),
+       T(without_any_input_unfinished_items_fail_the_resume_until_it_is_back),
+       T(skip_bad_lets_it_end_without_them_and_they_can_still_come_back),
+       T(the_failed_item_may_be_deleted_with_all_finished_ones),
+       T(a_failed_batch_counts_no_skipped_item_as_done),
        T(the_finished_items_of_a_failed_task_are_kept),
        T(a_file_is_deleted_only_if_the_listing_has_it_under_no_name),
        T(a_new_item_wins_the_name_and_the_other_files_stay),
