@@ -16,7 +16,7 @@ ctl group create --gid 1 --members "n$(leader)" && ctl --timeout 60 group join 1
 ctl group create --gid 2 --members "n$hanging" && ctl --timeout 60 group join 2 >moved || fail "the second group"
 grep -q "1 shard: 1$" moved || fail "the second group has not got the second shard: $(cat moved)"
 cat >jobs.py <<'END'
-import fcntl, itertools, mmap, os, signal, sys, threading
+import fcntl, itertools, mmap, os, select, signal, sys, threading
 from callers import Program, await_all, new_file, start_calls, stopped
 
 node, mounts = int(sys.argv[1]), sys.argv[2:]
@@ -143,11 +143,6 @@ def step(programs):
         p.await_step()
 
 
-def assert_locked(programs):
-    early = [p.dir for p in programs if is_unlocked(p)]
-    assert not early, f"these have unlocked with unstored data: {early}"
-
-
 for how in killed_with_flock, killed_with_fcntl, child_is_killed, exit_after_thread:
     programs, later = list(prepare(how)), list(prepare(unlock_without_writes))
     is_killed = how in (killed_with_flock, killed_with_fcntl)
@@ -158,7 +153,8 @@ for how in killed_with_flock, killed_with_fcntl, child_is_killed, exit_after_thr
             step(programs)
             start_calls(programs)
         run_to_end(later)  # meanwhile an early unlock would have arrived
-        assert_locked(programs)
+        early = [p.dir for p in programs if is_unlocked(p)]
+        assert not early, f"these have unlocked with unstored data: {early}"
     await_all("unlocked", is_stored_once_unlocked, programs, 60)
     await_all("ended", Program.has_ended, programs, 60)
     assert all(p.status == (-signal.SIGKILL if is_killed else 0) for p in programs)
@@ -167,7 +163,8 @@ programs = list(prepare(killed_with_mapping_child))
 step(programs)  # a mapping reads its pages first
 with stopped(node):
     run_to_end(programs)
-    assert_locked(programs)
+    # A mount that has dropped the pages before the outage has stored them. Then the child ends, and its pipe with it.
+    await_all("stored their pages", lambda p: select.select([p.done], [], [], 0)[0], list(filter(is_unlocked, programs)))
 await_all("unlocked", is_stored_once_unlocked, programs, 60)
 
 programs = list(prepare(exit_beside_living_writer))
