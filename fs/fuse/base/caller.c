@@ -24,6 +24,11 @@ enum { STAT_STATE = 3, STAT_PGRP = 5, STAT_TPGID = 8, STAT_FLAGS = 9, STAT_EXIT_
 #define STATUS_LINE_MAX 256
 #define GROUPS_CACHED   1024 /* slots by thread ID; the latest thread wins */
 
+static bool is_reaped(pid_t pid)
+{
+    return pid && kill(pid, 0) < 0 && errno == ESRCH;
+}
+
 /* A file of /proc/PID. NULL: the thread is gone, or hidden from us: it has a PID namespace that
  * ours does not see (then pid is 0), or hidepid= keeps us out. */
 static FILE *proc_open(pid_t pid, const char *name, bool *ret_gone)
@@ -32,7 +37,7 @@ static FILE *proc_open(pid_t pid, const char *name, bool *ret_gone)
 
     (void)snprintf(path, sizeof(path), "/proc/%d/%s", (int)pid, name);
     FILE *f = pid ? fopen(path, "re") : NULL;
-    *ret_gone = !f && pid && kill(pid, 0) < 0 && errno == ESRCH;
+    *ret_gone = !f && is_reaped(pid);
     return f;
 }
 
@@ -104,7 +109,7 @@ static bool is_exiting(pid_t pid, int *ret_status)
     return true;
 }
 
-enum caller_state caller_state(pid_t pid)
+static enum caller_state read_state(pid_t pid)
 {
     bool gone;
     g_autofree char *status = proc_read(pid, "status", &gone);
@@ -125,6 +130,14 @@ enum caller_state caller_state(pid_t pid)
     if (own & fatal_signals(status))
         return CALLER_KILLED;
     return (own | shared) & SIGNAL_BIT(SIGINT) ? CALLER_HAS_SIGINT : CALLER_LIVES;
+}
+
+/* A thread that is reaped while its files are read would pass for hidden or alive. */
+enum caller_state caller_state(pid_t pid)
+{
+    const enum caller_state state = read_state(pid);
+
+    return is_reaped(pid) ? CALLER_GONE : state;
 }
 
 bool caller_is_in_foreground(pid_t pid)
@@ -159,20 +172,25 @@ bool caller_exists(pid_t process)
     return is_in_group(process, process);
 }
 
-bool caller_is_being_torn_down(pid_t process)
+enum caller_teardown caller_teardown(pid_t process)
 {
     g_autofree char *path = g_strdup_printf("/proc/%d/task", (int)process);
     g_autoptr(GDir) threads = g_dir_open(path, 0, NULL);
+    enum caller_teardown found = TEARDOWN_NONE;
     char line[STATUS_LINE_MAX];
 
     for (const char *name; threads && (name = g_dir_read_name(threads));) {
         const pid_t thread = (pid_t)strtol(name, NULL, 10);
         const enum caller_state state = caller_state(thread);
-        if ((state == CALLER_KILLED || state == CALLER_EXITS) &&
-            status_line(thread, "State:\t", line) && strchr("RD", line[strlen("State:\t")]))
-            return true;
+        if ((state != CALLER_KILLED && state != CALLER_EXITS) ||
+            !status_line(thread, "State:", line))
+            continue;
+        if (g_str_has_prefix(line, "State:\tR"))
+            return TEARDOWN_RUNS;
+        if (g_str_has_prefix(line, "State:\tD"))
+            found = TEARDOWN_WAITS_FOR_IO;
     }
-    return false;
+    return found;
 }
 
 bool caller_acts_as(pid_t pid, uid_t uid)

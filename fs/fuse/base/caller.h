@@ -23,9 +23,10 @@ enum caller_state caller_state(pid_t pid);
 /* Is it in the foreground process group of a terminal? Ask only while it waits for a request that is no FLUSH: in the
  * middle of an execve(2), /proc would wait for our reply. */
 bool caller_is_in_foreground(pid_t pid);
-/* Of a whole process: has it not been reaped yet? Is one of its threads ending, and running or waiting for I/O? */
+/* Of a whole process: whether it has not been reaped yet; what the threads do that are ending. */
 bool caller_exists(pid_t process);
-bool caller_is_being_torn_down(pid_t process);
+enum caller_teardown { TEARDOWN_NONE, TEARDOWN_RUNS, TEARDOWN_WAITS_FOR_IO };
+enum caller_teardown caller_teardown(pid_t process);
 /* The ID of its process; its own if /proc hides that. Usually one system call. */
 pid_t caller_thread_group(pid_t pid);
 /* Does /proc show it, and with this user for files? Not so while the kernel acts for another one in its thread. */

@@ -127,6 +127,18 @@ void held_locks_add_unknown(struct held_locks *all, uint64_t ino, uint64_t handl
                .owner.kind = OWNER_UNKNOWN, .handle = handle, .end = INT64_MAX, .exclusive = true});
 }
 
+bool held_locks_conflict(const struct held_locks *all, const struct fuse_in_header *h)
+{
+    const GArray *locks = g_hash_table_lookup(all->files, &h->nodeid);
+    const struct fuse_file_lock *want = &request_lock(h)->lk;
+    const struct held_lock *l;
+
+    for (guint i = 0; (l = lock_at(locks, i)); i++)
+        if (owns(h, l) && overlaps(want, l) && (l->exclusive || want->type == F_WRLCK))
+            return true;
+    return false;
+}
+
 struct released_locks held_locks_find(const struct held_locks *all, const struct fuse_in_header *h)
 {
     const GArray *locks = g_hash_table_lookup(all->files, &h->nodeid);

@@ -48,6 +48,9 @@ void held_locks_add(struct held_locks *all, const struct fuse_in_header *granted
 /* Locks of unknown owners. They count for every owner until the handle's RELEASE. */
 void held_locks_add_unknown(struct held_locks *all, uint64_t ino, uint64_t handle);
 
+/* Whether a lock request would conflict with its owner's locks, if they were another's. */
+bool held_locks_conflict(const struct held_locks *all, const struct fuse_in_header *h);
+
 /* When the oldest lock was granted that a SETLK, FLUSH or RELEASE releases or downgrades; UINT64_MAX: there is none. */
 struct released_locks {
     uint64_t any_ns;

@@ -5,6 +5,7 @@
 #include "cluster/base/thread.h"
 #include "fs/fuse/base/caller.h"
 #include "fs/fuse/base/held_locks.h"
+#include "fs/fuse/base/lock_fence.h"
 
 /* Reading /proc costs as much as a delegated unlock. So a writer that was seen alive counts as alive for TRUST_NS,
  * except at the end of a lock that was held for longer than that. A close may itself be part of a kill, so there
@@ -15,7 +16,7 @@ _Static_assert(TRUST_NS < INTERRUPT_PATIENCE_NS, "no process is let go while it 
 
 /* The pages of a shared mapping name no process. But Linux writes them back while it tears their process down. So one
  * that has opened a file with O_RDWR counts as a writer of MAPPINGS, and an unlock waits for its teardown. That may
- * hang on another filesystem, so the wait ends when no page has been written for TEARDOWN_NS. */
+ * hang on another filesystem, so the wait ends if it sleeps for TEARDOWN_NS while no page is written. */
 #define MAPPINGS    UINT64_MAX /* instead of an inode and a handle */
 #define TEARDOWN_NS (5 * INTERRUPT_PATIENCE_NS)
 
@@ -147,13 +148,13 @@ static int await_teardown(const struct unlock *u, uint32_t process)
 
     for (unsigned ms = 1; !is_unlocking(b, process); ms = MIN(ms + 1, CANCEL_POLL_MS)) {
         pthread_mutex_unlock(&b->lock);
-        const bool lasts = caller_is_being_torn_down((pid_t)process);
-        if (lasts)
+        const enum caller_teardown state = caller_teardown((pid_t)process);
+        if (state != TEARDOWN_NONE)
             g_usleep(ms * 1000UL);
         pthread_mutex_lock(&b->lock);
-        if (b->page_writes > 0)
+        if (state == TEARDOWN_RUNS || b->page_writes > 0)
             active_ns = clock_mono_ns();
-        if (!lasts || clock_mono_ns() - active_ns > TEARDOWN_NS)
+        if (state == TEARDOWN_NONE || clock_mono_ns() - active_ns > TEARDOWN_NS)
             break;
         if (b->ops->is_cancelled(u->caller))
             return -EINTR;
@@ -320,12 +321,16 @@ static int await_previous_owner(const struct barrier_request *request, void *cal
 {
     const struct fuse_in_header *h = request->h;
     const struct barrier_request *close = find_close(request);
-    const uint32_t process = h->opcode == FUSE_FLUSH ? request->process : request_lock(h)->lk.pid;
     int r = 0;
 
-    if (close && close->process != process && h->opcode != FUSE_SETLKW)
+    if (!close)
+        return 0;
+    if (h->opcode == FUSE_FLUSH)
+        return close->process == request->process ? 0 : -EAGAIN;
+    if (h->opcode == FUSE_SETLK && !thread_is_of_process(close->h->pid, request_lock(h)->lk.pid) &&
+        held_locks_conflict(&request->barrier->held, h))
         return -EAGAIN;
-    while (r == 0 && h->opcode != FUSE_FLUSH && find_close(request))
+    while (r == 0 && find_close(request))
         r = pause_for_requests(request->barrier, caller);
     return r;
 }

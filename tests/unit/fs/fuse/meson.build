@@ -12,6 +12,7 @@ kcache_lib = static_library('kcache', kcache_sources,
 on_fake_volume = {'needs': [declare_dependency(sources: 'kcache/fake_volume.c', link_with: kcache_lib), fs_dep]}
 on_fake_kernel = {'needs': [declare_dependency(sources: 'kcache/fake_kernel.c', link_with: kcache_lib), fake_cluster_dep]}
 foreach path, t : {
+  'caller': {'sources': ['fuse/base/caller.c'], 'needs': [declare_dependency(link_args: '-Wl,--wrap=fopen64')]},
   'channel': {'sources': ['fuse/channel.c', 'fuse/status/op_stats.c', 'statx.c'], 'needs': [http_dep]},
   'intake': {'sources': ['fuse/intake.c'], 'threads': true},
   'interrupt': {'sources': ['fuse/base/interrupt.c', '../cluster/client/cancel.c', '../cluster/client/withdrawal.c']},

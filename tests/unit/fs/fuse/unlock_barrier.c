@@ -19,6 +19,7 @@ static struct world {
     uint64_t hidden_abort_ns;
     uint64_t teardown_ns; /* passes with each look at one */
     unsigned proc_reads;
+    bool hangs;      /* each flush does */
     unsigned stored; /* a bit for each inode */
 } w;
 static uint64_t now_ns = LONG_NS;
@@ -40,10 +41,10 @@ bool caller_exists(pid_t process)
     return w.states[process] != CALLER_GONE;
 }
 
-bool caller_is_being_torn_down(pid_t process)
+enum caller_teardown caller_teardown(pid_t process)
 {
     now_ns += w.teardown_ns;
-    return w.states[process] == CALLER_KILLED;
+    return w.states[process] == CALLER_KILLED ? TEARDOWN_WAITS_FOR_IO : TEARDOWN_NONE;
 }
 
 pid_t caller_thread_group(pid_t pid)
@@ -63,6 +64,8 @@ static bool is_stored(void *mount UNUSED, uint64_t ino UNUSED)
 
 static int store(void *caller UNUSED, uint64_t ino, uint64_t handle UNUSED)
 {
+    if (w.hangs)
+        return -EINTR;
     w.stored |= 1U << ino;
     return 0;
 }
@@ -249,17 +252,20 @@ TEST(after_a_restart_inherited_locks_wait_for_inherited_writes)
     assert_true(stores_output(lock(F_UNLCK)));
 }
 
-TEST(a_process_that_inherits_that_id_is_refused_at_once_and_unlocks_nothing)
+TEST(a_process_that_inherits_that_id_is_refused_only_what_conflicts_and_unlocks_nothing)
 {
     struct call close = call_of(FUSE_FLUSH, HOLDER, LOCK_FILE), next_close = close;
     struct call next_lock = lock_call(F_WRLCK, 0, 0);
 
     write_under_lock(HOLDER, CALLER_KILLED, 0);
-    barrier_inherit_locks(w.barrier, OUTPUT, OUTPUT); /* so that the mount keeps some lock */
-    T_OK(start(&close));
+    T_OK(lock(F_RDLCK));
+    w.hangs = true;
+    assert_int_equal(start(&close), -EINTR);
     next_close.h.pid = next_lock.lock.lk.pid = WRITER;
     assert_int_equal(run(next_lock), -EAGAIN);
     assert_int_equal(run(next_close), -EAGAIN);
+    next_lock.lock.lk.type = F_RDLCK;
+    assert_int_equal(run(next_lock), -EINTR);
     barrier_end(&close.request, true);
 }
 
@@ -311,7 +317,7 @@ T_MAIN(T(an_unlock_waits_only_for_writers_that_have_ended),
        T(an_unlock_waits_for_a_change_that_has_outlived_its_process_and_for_its_transaction),
        T(a_lock_waits_for_the_close_of_an_owner_with_the_same_id),
        T(after_a_restart_inherited_locks_wait_for_inherited_writes),
-       T(a_process_that_inherits_that_id_is_refused_at_once_and_unlocks_nothing),
+       T(a_process_that_inherits_that_id_is_refused_only_what_conflicts_and_unlocks_nothing),
        T(a_later_lock_of_the_same_owner_on_other_bytes_waits_for_nothing),
        T(a_process_with_many_files_is_looked_up_once),
        T(an_unlock_waits_for_a_long_teardown_only_while_pages_are_written))
