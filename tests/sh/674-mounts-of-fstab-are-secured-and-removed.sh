@@ -78,4 +78,5 @@ END
 expect_fail raftfsctl fstab update -- "line 2 ($conf mnt/new fuse.raftfs)"
 same "$(sed 's/.*, line \([0-9]\) .*/\1/' .err | xargs)" "1 2 3 4 5" "the named lines"
 grep -q 'noauto,nosuid,nodev 0 0' /etc/fstab || fail "$(cat /etc/fstab)"
-! grep -E 'Not a directory|noted (now has|is mounted)' .out || fail "a misleading report"
+grep -q '_netdev,nosuid,nodev # note' /etc/fstab || fail "systemd would allow setuid: $(cat /etc/fstab)"
+! grep -E 'Not a directory|noted is mounted' .out || fail "a misleading report"

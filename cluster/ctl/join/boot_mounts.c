@@ -141,8 +141,8 @@ int boot_mounts_secure(const char *point, GString *report, struct errmsg *msg)
         struct errmsg why;
         if (mount_line_is_for_users(line))
             continue;
-        /* What looks like the options of a malformed line may be a comment. */
-        if (!mount_line_is_malformed(line) && mount_table_restrict(s.fstab, line)) {
+        /* systemd mounts even a malformed line. But what looks like its options may be a comment. */
+        if (line->options->str[0] != '#' && mount_table_restrict(s.fstab, line)) {
             err = save(&s, msg);
             if (err < 0)
                 return err;
