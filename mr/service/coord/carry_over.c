@@ -123,6 +123,25 @@ static void merge_listing(struct carry_over *x, const GArray *listing)
         g_array_append_val(x->files, deleted[next].file);
 }
 
+static int check_earlier_output(const struct carry_over *x, struct errmsg *msg)
+{
+    const struct coord_job *j = x->j;
+    const struct volume_caller who = coord_submitter(&j->rec);
+    struct volume *v = x->c->door->volume;
+    struct destination to;
+    int rc = destination_find(v, &who, j->spec->output, &x->c->arena, &to, msg);
+    if (rc < 0 || !to.existing.entries)
+        return rc;
+    rc = resume_owns_output(&x->c->state, v, j->name, &j->rec, &to, msg);
+    if (rc != 0)
+        return MIN(rc, 0);
+    return errmsg_set(
+        msg, -ERR_CONFIG,
+        "output: a partial result would replace %s, because no input is left (put the input back "
+        "or move the output away, and resume)",
+        to.path);
+}
+
 /* The input may only have been moved, and a partial result must not pass for the whole. */
 static int check_empty_listing(const struct carry_over *x, struct errmsg *msg)
 {
@@ -131,7 +150,7 @@ static int check_empty_listing(const struct carry_over *x, struct errmsg *msg)
     if (!x->deleted->len)
         return errmsg_set(msg, -ERR_CONFIG, "input: %s matches no file", pattern);
     if (needed <= x->j->spec->skip_bad)
-        return 0;
+        return needed && x->j->spec->output ? check_earlier_output(x, msg) : 0;
     return errmsg_set(
         msg, -ERR_CONFIG,
         "input: %s matches no file, but not all items are finished (put the input back "

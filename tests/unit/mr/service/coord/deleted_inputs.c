@@ -102,7 +102,12 @@ TEST(skip_bad_lets_it_end_without_them_and_they_can_still_come_back)
     fail_without_input(&b);
     assert_true(batch_says(&b, "error", "echo 'resume skip-bad: 2' >jobs/x/ctl"));
     T_OK(rig_ctl(&b.g, "x", "resume skip-bad: 2"));
-    assert_string_equal(rig_wait(&b.g, "x"), "done");
+    assert_string_equal(rig_wait(&b.g, "x"), "failed");
+    assert_true(batch_says(&b, "error", "a partial result would replace /www/res"));
+    struct volume_attr www;
+    T_OK(volume_lookup(b.g.v, FS_ROOT, "www", &www));
+    T_OK(volume_rename(b.g.v, www.ino, "res", www.ino, "earlier", 0, &b.g.who));
+    batch_resume(&b, "done");
     batch_expect_output(&b, "100\n");
     assert_true(batch_says(&b, "status", "dropped   3 "));
     restore_input_and_finish(&b);
