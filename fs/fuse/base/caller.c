@@ -162,9 +162,11 @@ pid_t caller_thread_group(pid_t pid)
 
     if (guess && is_in_group(pid, guess))
         return guess;
-    if (is_in_group(pid, pid) || !status_line(pid, "Tgid:", line))
-        return *cached = pid;
-    return *cached = (pid_t)strtol(line + strlen("Tgid:"), NULL, 10);
+    pid_t group = pid;
+    if (!is_in_group(pid, pid) && status_line(pid, "Tgid:", line))
+        group = (pid_t)strtol(line + strlen("Tgid:"), NULL, 10);
+    *cached = group;
+    return group;
 }
 
 bool caller_exists(pid_t process)
