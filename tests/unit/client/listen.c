@@ -181,7 +181,7 @@ TEST(each_group_is_listened_to_on_its_own)
     fake_lead_group(x.fake, 2, 3);
     fake_own(x.fake, 7, 2);
     T_OK(read_in(7, &p));
-    T_EVENTUALLY(heard("lease 2 5\n"));
+    T_EVENTUALLY(parked(2) && heard("lease 2 5\n"));
     T_OK(read_in(7, &p));
     assert_int_equal(p.gid, 2);
     assert_int_equal(p.term, FAKE_TERM);
@@ -200,7 +200,7 @@ TEST(a_group_is_listened_to_though_its_leader_leads_the_one_that_was_asked_too)
     fake_own(x.fake, 7, 2);
     T_OK(read_in(7, &p));
     assert_int_equal(p.term, 0);
-    T_EVENTUALLY(heard("lease 2 5\n"));
+    T_EVENTUALLY(parked(2) && heard("lease 2 5\n"));
     T_OK(read_in(7, &p));
     assert_int_equal(p.gid, 2);
     assert_int_equal(p.term, FAKE_TERM);

@@ -55,7 +55,9 @@ TEST(files_lie_with_their_directory_until_it_has_4096_entries)
     }
     for (char c = 'a'; c <= 't'; c++)
         near += is_near(make_file(c % 2 ? w.a.v : w.b.v, dir, (char[]){c, '\0'}), dir);
-    assert_in_range(near, 0, 10); /* of 20 in 16 shards */
+    /* A write-back mount uses one shard at a time, which may be the directory's. */
+    if (mounts_writeback == WRITEBACK_NONE)
+        assert_in_range(near, 0, 10); /* of 20 in 16 shards */
     pair_end(&w);
 }
 
