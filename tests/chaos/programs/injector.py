@@ -6,6 +6,7 @@ import os
 import random
 import shutil
 import signal
+import subprocess
 import threading
 import time
 
@@ -43,6 +44,17 @@ def tolerated(fault, mount_kind):
     if fault not in HARMLESS[mount_kind]:
         return service.TROUBLES
     return ("busy", "exit") if fault in ("rival", "cancel-query") else ()
+
+
+def has_ended(pid):
+    return not os.path.exists(f"/proc/{pid}")
+
+
+def waits_for_mount(pid):
+    with contextlib.suppress(OSError), open(f"/proc/{pid}/wchan") as f:
+        function = f.read()
+        return "fuse" in function or "request_wait_answer" in function
+    return False
 
 
 class Injector:
@@ -227,27 +239,39 @@ class Injector:
         self.aim(["locked-job"], may_release=False)
         for s in self.services_of("locked-job"):
             require(s.exposed.wait(PATIENCE), "the job writes no draft")
+            job, = s.children()
+            number = self.random.choice((signal.SIGKILL, signal.SIGTERM, signal.SIGUSR1))
+            exits = number == signal.SIGUSR1
             with self.outage():
-                for job in s.children():
-                    os.kill(job, self.random.choice((signal.SIGKILL, signal.SIGTERM, signal.SIGUSR1)))
-                time.sleep(3.5)  # the mount lets a killed process go
+                os.kill(job, number)
+                require(within(PATIENCE, lambda: has_ended(job) or exits and waits_for_mount(job)), "the job does not end")
             try:
                 locked_job.succeed(f"{self.lane.other.top}/{s.directory}", s.data)
             except Wrong as e:
                 s.wrong = str(e)
         self.cluster.await_health()
 
+    def outlast_calls(self):
+        """Kills a reader during an outage. Once it has ended, the mount has had its chance to give up earlier calls."""
+        reader = subprocess.Popen(("getfattr", "-n", "user.uncached", self.mount.top), stdout=subprocess.DEVNULL)
+        require(within(PATIENCE, lambda: reader.poll() is not None or waits_for_mount(reader.pid)), "the reader does not start")
+        reader.kill()
+        reader.wait(PATIENCE)
+
     def cancel_query(self):
         """A query waits for an outage, and its backend gets the SIGINT by which PostgreSQL cancels it."""
+        os.setxattr(self.lane.other.top, "user.uncached", b"")
         self.aim(["postgres"], may_release=False)
-        servers = [pid for s in self.services_of("postgres") for pid in s.children()]
+        backends = [int(pid) for s in self.services_of("postgres") for server in s.children()
+                    for pid in run("pgrep", "-P", str(server), "-f", "^postgres: test ").stdout.split()]
         with self.outage():
-            time.sleep(1.5)  # the mount's leases end
+            self.outlast_calls()  # and the mount's leases
             self.release()
-            time.sleep(0.5)
-            for server in servers:
-                run("pkill", "-INT", "-P", str(server), "-f", "^postgres: test ")
-            time.sleep(1.5)
+            within(2, lambda: all(map(waits_for_mount, backends)))  # one may wait for the checkpointer instead
+            for backend in backends:
+                with contextlib.suppress(ProcessLookupError):
+                    os.kill(backend, signal.SIGINT)
+            self.outlast_calls()
         self.cluster.await_health()
 
     def shard_move(self):

@@ -4,7 +4,6 @@ import contextlib
 import fcntl
 import os
 import signal
-import time
 
 from files import Rename, version
 from program import Error, expect, sync
@@ -52,8 +51,7 @@ class LockedJob(Rename):
         while status := self.run_job(number):
             if 0 < status < STOPPED:
                 raise Error(f"the job: {os.strerror(status)}")
-            while self.is_aimed_at():  # its successor is at work
-                time.sleep(0.03)
+            self.await_release()  # its successor is at work
         sync(f"{self.data}/output")
         os.rename(f"{self.data}/output", f"{self.data}/file")
         sync(self.data)

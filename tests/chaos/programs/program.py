@@ -151,8 +151,11 @@ class Program:
         """Marks a moment with buffered data or a lock. If a fault is due, the program waits here for it."""
         if self.is_aimed_at() and self.random.random() < chance:
             tell("exposed", where)
-            while self.is_aimed_at():
-                time.sleep(0.03)
+            self.await_release()
+
+    def await_release(self):
+        while self.is_aimed_at():
+            time.sleep(0.03)
 
     def start_server(self, connect, *command, **options):
         with open(f"{self.home}/server.log", "a") as log:
