@@ -323,6 +323,21 @@ TEST(a_plan_may_be_interrupted_at_any_write)
     rig_end(&b.g);
 }
 
+TEST(an_earlier_result_stays_even_if_only_the_failed_item_is_missing)
+{
+    struct batch b;
+    batch_begin(&b, 1);
+    batch_files(&b, 2);
+    batch_run(&b, "each: file\noutput: /www/res\n", "done");
+    batch_flag(&b, "bad-101", true);
+    batch_run(&b, "each: file\ntries: 1\nmode: local\noutput: /www/res\noverwrite: yes\n",
+              "failed");
+    T_OK(volume_rename(b.g.v, FS_ROOT, "in", FS_ROOT, "away", 0, &b.g.who));
+    batch_resume(&b, "failed");
+    assert_true(rig_exists(&b.g, "/www/res/101"));
+    rig_end(&b.g);
+}
+
 T_MAIN(T(results_keep_their_places_through_several_resumes_and_status_counts_them),
        T(all_inputs_may_be_deleted_with_their_directory),
        T(without_any_input_unfinished_items_fail_the_resume_until_it_is_back),
@@ -336,4 +351,5 @@ T_MAIN(T(results_keep_their_places_through_several_resumes_and_status_counts_the
        T(an_edited_file_stays), T(an_edited_part_fails_the_resume_until_the_input_is_restored),
        T(the_lines_of_a_deleted_list_are_dropped),
        T(at_level_9_it_is_refused_only_if_results_would_be_lost),
-       T(a_plan_may_be_interrupted_at_any_write))
+       T(a_plan_may_be_interrupted_at_any_write),
+       T(an_earlier_result_stays_even_if_only_the_failed_item_is_missing))
