@@ -150,7 +150,7 @@ static int check_empty_listing(const struct carry_over *x, struct errmsg *msg)
     if (!x->deleted->len)
         return errmsg_set(msg, -ERR_CONFIG, "input: %s matches no file", pattern);
     if (needed <= x->j->spec->skip_bad)
-        return needed && x->j->spec->output ? check_earlier_output(x, msg) : 0;
+        return x->dropped.all && x->j->spec->output ? check_earlier_output(x, msg) : 0;
     return errmsg_set(
         msg, -ERR_CONFIG,
         "input: %s matches no file, but not all items are finished (put the input back "

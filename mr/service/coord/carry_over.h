@@ -37,7 +37,7 @@ struct carry_over {
 };
 
 /* -ERR_CONFIG with msg: results would be lost; or the listing is empty, and either nothing is finished or more items are
- * untried than `skip-bad` allows, or some are and `output` has another result.
+ * untried than `skip-bad` allows, or some are unfinished and `output` has another result.
  * Call carry_over_finish in any case. */
 NODISCARD int carry_over_init(struct carry_over *x, struct coord *c, const struct coord_job *j,
                               const GArray *listing, struct errmsg *msg);
