@@ -20,6 +20,7 @@
  */
 #include "cluster/client/impl.h"
 #include "cluster/base/progress.h"
+#include "cluster/client/pipeline.h"
 
 #define LAST_LOOK_MS    2    /* for a reply that has arrived while the thread did something else */
 #define TRANSFER_GAP_MS 2000 /* TCP may pause for so long on a link that is full */
@@ -317,6 +318,7 @@ static int receive(struct client *c, struct client_call *call, uint64_t deadline
         int r = receive_frame(c, call, deadline_first(deadline_ns, look_ns), cancel);
         if (r != -ERR_TIMEOUT || deadline_over(deadline_ns) || check_attempt(c, call) < 0)
             return r;
+        pipeline_collect(c, call, deadline_ns, cancel);
         if (deadline_over(until_ns) || !deadline_over(call->hearsay_ns)) /* one was extended */
             continue;
         bool late = ms_since(call->sent_ns) >= call->attempt_ms;
@@ -519,6 +521,8 @@ int call_run(struct client *c, struct client_call *call, uint64_t deadline_ns,
             r = 0;
         if (r < 0)
             return r;
+        if (!call->reply)
+            pipeline_collect(c, call, deadline_ns, cancel);
     }
     return 0;
 }

@@ -6,6 +6,7 @@
 #include "cluster/base/text/shorten.h"
 #include "cluster/client/impl.h"
 #include "cluster/client/local_node.h"
+#include "cluster/client/pipeline.h"
 
 #define END_TURN_MS 500
 #define NAME_BYTES  255 /* the nodes refuse a session with a longer name */
@@ -73,48 +74,6 @@ void client_destroy(struct client *c)
 }
 
 /* --- transactions --- */
-
-/* Calls that this thread has started and not yet waited for. A thread that must wait for a place in
- * the window first receives the answers of these, so that it never waits for itself. */
-static _Thread_local GQueue started = G_QUEUE_INIT;
-
-static void started_add(struct client_call *call)
-{
-    call->started_by = &started;
-    call->started_link.data = call;
-    g_queue_push_tail_link(&started, &call->started_link);
-}
-
-static void started_remove(struct client_call *call)
-{
-    ASSERT(call->started_by == &started); /* this thread has started it */
-    call->started_by = NULL;
-    g_queue_unlink(&started, &call->started_link);
-}
-
-static int run_and_release(struct client *c, struct client_call *call, uint64_t deadline_ns,
-                           struct client_cancel *cancel)
-{
-    bool had = call->reply != NULL;
-    int r = call_run(c, call, deadline_ns, cancel);
-
-    if (r == 0 && !had && call->seq)
-        session_answered(c, call);
-    return r;
-}
-
-static int drain_started(struct client *c, uint64_t deadline_ns, struct client_cancel *cancel)
-{
-    for (GList *l = started.head; l; l = l->next) {
-        struct client_call *call = l->data;
-        if (call->owner == c && call->seq) {
-            int r = run_and_release(c, call, deadline_ns, cancel);
-            if (r < 0)
-                return r;
-        }
-    }
-    return 0;
-}
 
 /* So much is asked for, where that is said. */
 static uint64_t asked_for(const struct kv_read *r)
@@ -226,7 +185,7 @@ static int name_in_time(struct client *c, struct client_call *call, uint64_t dea
         r = name_now(c, call);
     if (r != -ERR_BUSY)
         return r;
-    r = drain_started(c, deadline_ns, cancel);
+    r = pipeline_drain(c, deadline_ns, cancel);
     if (r == 0)
         r = session_wait_seq(c, call, deadline_ns, cancel);
     return r < 0 ? r : encode(c, call);
@@ -309,7 +268,7 @@ static int start(struct client *c, struct txn *t, uint64_t deadline_ns,
         local_node_send(c, call, deadline_ns, cancel);
     else if (r == 0)
         call_send(c, call, deadline_ns, cancel);
-    started_add(call);
+    pipeline_add(call);
     t->call = TAKE(call);
     __atomic_fetch_add(&c->stats.txns, 1, __ATOMIC_RELAXED);
     return 0;
@@ -339,24 +298,6 @@ static int take_reply(struct client *c, struct txn *t, struct client_call *call,
     return -(int)status;
 }
 
-/* `answered` had to look for its leader. The thread's other requests to that group follow it now,
- * or each would do so only when it is waited for, one commit after the other. */
-static void redirect_started(struct client *c, const struct client_call *answered,
-                             uint64_t deadline_ns, struct client_cancel *cancel)
-{
-    for (GList *l = started.head; l; l = l->next) {
-        struct client_call *call = l->data;
-        if (call->owner != c || !call->frame.n || call->reply || call->anywhere || call->local ||
-            call->node == answered->node || leader_group(c, call) != answered->group)
-            continue;
-        pool_quit(c, call, false);
-        call_aim(c, call);
-        call_send(c, call, deadline_ns, cancel);
-        if (!call->conn) /* each further attempt might wait as long */
-            return;
-    }
-}
-
 /* 1: it must run again: a write needs another name (blank.c), a scan has not come far enough, or a local
  * follower has failed. */
 static int finish_one(struct client *c, struct txn *t, uint64_t deadline_ns,
@@ -375,11 +316,11 @@ static int finish_one(struct client *c, struct txn *t, uint64_t deadline_ns,
         r = local_node_wait(c, call, deadline_ns, cancel);
         t->bulk = r == 0;
     } else if (r == 0) {
-        r = run_and_release(c, call, deadline_ns, cancel);
+        r = pipeline_run(c, call, deadline_ns, cancel);
     }
-    started_remove(call);
+    pipeline_remove(call);
     if (r == 0 && call->seq && (call->sent_again || call->node != first_node))
-        redirect_started(c, call, deadline_ns, cancel);
+        pipeline_redirect(c, call, deadline_ns, cancel);
     if (r < 0 && call->seq && call->ever_sent) {
         session_abandon(c, call);
         return r;

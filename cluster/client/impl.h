@@ -10,6 +10,7 @@
  *   wire.c          one connection's bytes (wire.h)
  *   cancel.c        what ends a wait
  *   call.c          one request until it is answered: targets, retries, back-off
+ *   pipeline.c      the calls that one thread has started (pipeline.h)
  *   leader.c        which group has a shard, which nodes lead it and have replicas, as the nodes say
  *   leader_search.c a small read looks for the leader in place of a large write
  *   closest_node.c  which node is asked for a read, where any will do
@@ -385,6 +386,8 @@ NODISCARD int session_wait_seq(struct client *c, struct client_call *call, uint6
                                struct client_cancel *cancel);
 /* Whether its shard will soon take no more writes before the call, which has a seq, is answered. */
 bool session_held_up(struct client *c, const struct client_call *call);
+/* Whether all earlier writes of its shard are answered. */
+bool session_is_oldest(struct client *c, const struct client_call *call);
 /* It was never sent; session_answered: the answer was heard. */
 void session_release_seq(struct client *c, uint64_t client, uint64_t seq);
 void session_answered(struct client *c, const struct client_call *call);
