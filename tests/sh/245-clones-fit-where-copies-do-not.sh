@@ -11,20 +11,10 @@ head -c 20M /dev/urandom >new && seq 500000 >old && mkdir mnt/d && cp new old mn
 
 say "500 MB of clones on a disk of 400"
 for i in $(seq 25); do cp mnt/d/new "mnt/d/clone$i" || fail "clone $i"; done
-rm mnt/d/new && cmp new mnt/d/clone25 || fail "a clone needs its source"
 
-say "the mount is killed while cp runs"
-(for i in $(seq 1000); do cp mnt/d/clone1 "mnt/d/killed$i" || break; done) 2>/dev/null &
-copier=$!
-wait_for 30 [ -e mnt/d/killed5 ] && sync mnt && kill -KILL "$(mount_pid "$T/mnt")" || fail "kill"
-wait $copier
-umount -l mnt && wait_for 30 embedded_mount "$T/mnt" -o data="$T/small/store" || fail "mount again"
-for name in $(find mnt/d -name 'killed*' | sort -V | tail -n 3); do
-    [ ! -s "$name" ] || cmp new "$name" || fail "$name is neither empty nor complete"
-done
-
+# Nothing is removed before this. It might be reclaimed only when the disk is full, and as much could then be written.
 say "cp over a file on a full disk"
-refused() { # the node may still be freeing space
+refused() { # the log gives back room that it had reserved
     spare=$(($(df --output=avail -B 1M small | tail -n 1) - 30))
     [ "$spare" -le 0 ] || fallocate -l "${spare}M" "small/other$(date +%N)"
     ! mkdir "mnt/$(date +%N)"
@@ -37,5 +27,18 @@ else
 fi
 
 say "clones are removed there"
-rm mnt/d/killed* mnt/d/clone2* && cmp new mnt/d/clone1 || fail "rm"
-rm small/other* && unmount "$T/mnt" || fail "unmount"
+rm mnt/d/new mnt/d/clone2* || fail "rm"
+cmp new mnt/d/clone1 || fail "a clone needs its source"
+has_room() { [ "$(df --output=avail -B 1M mnt | tail -n 1)" -gt 100 ]; }
+rm small/other* && wait_for 30 has_room || fail "the disk stays full: $(df mnt)"
+
+say "the mount is killed while cp runs"
+(for i in $(seq 1000); do cp mnt/d/clone1 "mnt/d/killed$i" || break; done) 2>/dev/null &
+copier=$!
+wait_for 30 [ -e mnt/d/killed5 ] && sync mnt && kill -KILL "$(mount_pid "$T/mnt")" || fail "kill"
+wait $copier
+umount -l mnt && wait_for 30 embedded_mount "$T/mnt" -o data="$T/small/store" || fail "mount again"
+for name in $(find mnt/d -name 'killed*' | sort -V | tail -n 3); do
+    [ ! -s "$name" ] || cmp new "$name" || fail "$name is neither empty nor complete"
+done
+unmount "$T/mnt" || fail "unmount"
