@@ -31,7 +31,7 @@ done
 [ -n "$alive" ] && [ -n "$dead" ] || fail "all directories lie in one group"
 
 say "a hundred open their files, and the group dies"
-mkfifo gate
+mkdir opened && mkfifo gate
 exec 9<>gate
 seq 70000 | head -c 400000 >data
 writers=
@@ -39,12 +39,13 @@ far=
 for i in $(seq 100); do
     (
         exec >"$dead/$i" 9>&-
+        : 3>"opened/$i"
         read -r _ <gate
         exec dd if=data bs=50000 status=none
     ) &
     writers="$writers $!"
 done
-all_open() { [ "$(find "$dead" -type f | wc -l)" = 100 ]; }
+all_open() { [ "$(find opened -type f | wc -l)" = 100 ]; }
 wait_for 30 all_open || fail "they do not open their files"
 node_kill 4
 
