@@ -76,7 +76,8 @@ enum waiting { WAITS_NOT, WAITS_FOR_LOCK, WAITS_FOR_TEXT /* of a synthetic file 
 
 /* One operation in progress, on its worker's stack. */
 struct request {
-    fuse_req_t req;
+    fuse_req_t req;  /* only the worker uses it, even if the watch replies */
+    uint64_t unique; /* the kernel's number for it */
     struct daemon *d;
     struct volume_caller who;
     struct caller_privilege privilege; /* who's source */
@@ -100,7 +101,7 @@ struct request {
     const char *name; /* in that, of the inode in the answer; NULL: it gets none */
     enum attr_reply reply; /* what the kernel does with the attributes in the answer */
     bool apart;       /* that is node_entry.apart */
-    bool interrupted, answered, ending; /* watch lock */
+    bool interrupted, answered; /* watch lock */
 };
 
 /* Every operation is `struct request r; request_begin(&r, req); ... request_xxx(&r, ...)`: exactly

@@ -6,6 +6,7 @@
  */
 #include <errno.h>
 #include <malloc.h>
+#include <unistd.h>
 #include "cluster/base/periodic.h"
 #include "fs/core/core.h"
 #include "fs/data/data.h"
@@ -104,9 +105,17 @@ static enum verdict judge(struct request *r, uint64_t now)
     return interrupt_judge(&wait);
 }
 
+/* Not through libfuse, which would free r->req while the worker still uses it. */
+static void reply_early(const struct request *r)
+{
+    const struct fuse_out_header out = {.len = sizeof(out), .error = -EINTR, .unique = r->unique};
+
+    (void)!write(fuse_session_fd(r->d->session), &out, sizeof(out));
+}
+
 static void look_at(struct request *r)
 {
-    if (r->ending || r->answered)
+    if (r->answered)
         return;
     const uint64_t now = clock_mono_ns();
     const enum verdict verdict = judge(r, now);
@@ -121,7 +130,7 @@ static void look_at(struct request *r)
     if (verdict == VERDICT_LEAVE || (r->fired_ns && now - r->fired_ns > INTERRUPT_PATIENCE_NS)) {
         r->answered = true;
         mtime_mask_forbid(r->d->kcache, r->node); /* the request may still take effect */
-        (void)fuse_reply_err(r->req, EINTR);
+        reply_early(r);
     }
 }
 
@@ -167,17 +176,14 @@ void request_watch_destroy(struct request_watch *w)
     g_free(w);
 }
 
-/* Called by libfuse on the thread that read the INTERRUPT. The request may just have been answered
- * by the watch, and its worker be gone with the struct: so it is looked for. */
-static void on_interrupt(fuse_req_t req, void *arg UNUSED)
+/* Called by libfuse on the thread that read the INTERRUPT. request_end waits for that. */
+static void on_interrupt(fuse_req_t req UNUSED, void *request)
 {
-    struct request_watch *w = daemon_of(req)->watch;
+    struct request *r = request;
+    struct request_watch *w = r->d->watch;
 
     pthread_mutex_lock(&w->lock);
-    for (guint i = 0; i < w->running->len; i++) {
-        struct request *r = w->running->pdata[i];
-        r->interrupted |= r->req == req;
-    }
+    r->interrupted = true;
     pthread_mutex_unlock(&w->lock);
     periodic_wake(&w->thread);
 }
@@ -187,6 +193,7 @@ void request_begin(struct request *r, fuse_req_t req)
     const struct fuse_ctx *ctx = fuse_req_ctx(req);
 
     r->req = req;
+    r->unique = slot_unique();
     r->d = daemon_of(req);
     __atomic_add_fetch(&r->d->asked, 1, __ATOMIC_RELAXED);
     __atomic_add_fetch(&r->d->running, 1, __ATOMIC_RELAXED);
@@ -197,7 +204,7 @@ void request_begin(struct request *r, fuse_req_t req)
     r->name = NULL;
     r->apart = false;
     r->reply = REPLY_OTHER;
-    r->lasts = r->interrupted = r->answered = r->ending = r->left_early = false;
+    r->lasts = r->interrupted = r->answered = r->left_early = false;
     r->who = (struct volume_caller){.uid = ctx->uid,
                                     .gid = ctx->gid,
                                     .pid = (uint32_t)ctx->pid,
@@ -218,7 +225,7 @@ void request_begin(struct request *r, fuse_req_t req)
     g_ptr_array_add(r->d->watch->running, r);
     heap_trim_note(&r->d->watch->trim, r->d->watch->running->len);
     pthread_mutex_unlock(&r->d->watch->lock);
-    fuse_req_interrupt_func(req, on_interrupt, NULL);
+    fuse_req_interrupt_func(req, on_interrupt, r);
 }
 
 static int check_fence(const struct request *r)
@@ -318,8 +325,7 @@ struct vnode *request_flushes(struct request *r, struct vnode *file)
     return previous;
 }
 
-/* After `ending` the watch leaves the request alone; after the second step no INTERRUPT of it is
- * under way either, and this thread's cancel is its own again. */
+/* Once the request is off the list, the watch leaves it alone, and this thread's cancel is its own again. */
 bool request_end(struct request *r)
 {
     struct request_watch *w = r->d->watch;
@@ -327,16 +333,14 @@ bool request_end(struct request *r)
     (void)volume_thread_pin(NULL);
     __atomic_sub_fetch(&r->d->running, 1, __ATOMIC_RELAXED);
     pthread_mutex_lock(&w->lock);
-    bool answered = r->answered;
-    r->ending = true;
-    pthread_mutex_unlock(&w->lock);
-    if (answered) /* the file may have been opened since the watch answered */
-        mtime_mask_forbid(r->d->kcache, r->node);
-    else
-        fuse_req_interrupt_func(r->req, NULL, NULL);
-    pthread_mutex_lock(&w->lock);
+    const bool answered = r->answered;
     (void)g_ptr_array_remove_fast(w->running, r);
     pthread_mutex_unlock(&w->lock);
+    fuse_req_interrupt_func(r->req, NULL, NULL);
+    if (answered) {
+        mtime_mask_forbid(r->d->kcache, r->node); /* the file may have been opened since the reply */
+        fuse_reply_none(r->req);
+    }
     barrier_end(&r->barrier, r->fired_ns || r->left_early);
     withdrawal_finish(&r->withdrawal);
     g_free(r->groups);
