@@ -28,6 +28,6 @@ executable('cpu_time', 'cpu_time.c')
 executable('mirror', 'mirror.c', dependencies: fuse)
 shared_module('slow_disk', 'slow_disk.c')
 shared_module('no_fallocate', 'no_fallocate.c')
-shared_module('stalled_worker', 'stalled_worker.c')
+shared_module('stalled_worker', 'stalled_worker.c', dependencies: fuse)
 # For tests/arm64.sh.
 executable('emulated_task', 'emulated_task.c', dependencies: mr_task_dep)

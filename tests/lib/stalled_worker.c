@@ -1,26 +1,41 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * stalled_worker.so - with LD_PRELOAD, stalls the workers of a mount as a busy machine may: at the start of each request,
- * for as long as somebody has an exclusive flock on the file $RAFTFS_STALL.
+ * stalled_worker.so - with LD_PRELOAD, stalls a mount's worker at the start of a request, as a busy machine may.
+ *
+ * If there is a file $RAFTFS_STALL.OPCODE, the worker removes it, and waits while somebody has an exclusive flock on it.
+ * The process aborts if the request was overwritten meanwhile.
  */
+#define FUSE_USE_VERSION 35
 #include <dlfcn.h>
-#include <fcntl.h>
+#include <fuse_lowlevel.h>
+#include <limits.h>
+#include <linux/fuse.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
 #include <unistd.h>
 
-#pragma GCC visibility push(default)
+#define EXPORTED       __attribute__((visibility("default")))
+#define REAL(function) ((typeof(function) *)dlsym(RTLD_NEXT, #function))
 
-typedef void register_fn(void *request, void *callback, void *data);
-register_fn fuse_req_interrupt_func;
+static _Thread_local struct fuse_in_header current;
 
-void fuse_req_interrupt_func(void *request, void *callback, void *data)
+EXPORTED void fuse_session_process_buf(struct fuse_session *se, const struct fuse_buf *buf)
 {
-    const char *path = getenv("RAFTFS_STALL");
-    const int fd = path && callback ? open(path, O_RDONLY | O_CLOEXEC) : -1;
-    if (fd >= 0) {
-        (void)flock(fd, LOCK_SH);
-        (void)close(fd);
-    }
-    ((register_fn *)dlsym(RTLD_NEXT, __func__))(request, callback, data);
+    current = *(const struct fuse_in_header *)buf->mem;
+    REAL(fuse_session_process_buf)(se, buf);
+}
+
+EXPORTED void fuse_req_interrupt_func(fuse_req_t req, fuse_interrupt_func_t func, void *data)
+{
+    char path[PATH_MAX];
+
+    REAL(fuse_req_interrupt_func)(req, func, data);
+    (void)snprintf(path, sizeof(path), "%s.%u", getenv("RAFTFS_STALL") ?: "", current.opcode);
+    const int fd = func ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+    if (fd < 0)
+        return;
+    if (unlink(path) < 0 || flock(fd, LOCK_SH) < 0 || fuse_req_ctx(req)->pid != (pid_t)current.pid)
+        abort();
+    (void)close(fd);
 }

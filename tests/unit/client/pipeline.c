@@ -62,6 +62,7 @@ static void start_writer(uint16_t shard, unsigned n_more)
 
 static void end_outage(void)
 {
+    fake_hang(x.fake, 2, false);
     fake_hang(x.fake, 3, false);
     fake_lead_group(x.fake, 2, 3);
     assert_int_equal(pthread_join(writer.thread, NULL), 0);
@@ -107,6 +108,16 @@ TEST(a_started_write_whose_reply_is_lost_is_sent_again_during_the_wait)
     expect_others_to_pass(1);
 }
 
+TEST(a_started_write_leaves_a_node_that_answers_no_dial)
+{
+    fake_lead_group(x.fake, 2, 0);
+    fake_restart(x.fake, 2);
+    T_EVENTUALLY(fake_conns(x.fake, 2) == 0);
+    fake_hang(x.fake, 2, true);
+    fake_lead_group(x.fake, 1, 1);
+    expect_others_to_pass(1);
+}
+
 TEST(started_writes_that_fill_a_window_by_themselves_are_collected)
 {
     fake_lead_group(x.fake, 2, 0);
@@ -132,5 +143,6 @@ T_MAIN(S(a_wait_for_a_leader_holds_up_no_other_shard),
        S(a_wait_for_a_silent_node_holds_up_no_other_shard),
        S(a_started_write_follows_a_new_leader_during_the_wait),
        S(a_started_write_whose_reply_is_lost_is_sent_again_during_the_wait),
+       S(a_started_write_leaves_a_node_that_answers_no_dial),
        S(started_writes_that_fill_a_window_by_themselves_are_collected),
        S(started_writes_are_not_sent_again_to_the_group_that_is_down))
