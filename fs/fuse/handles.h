@@ -40,7 +40,8 @@ void handle_publish(struct handle *h, struct fuse_file_info *fi);
 /* Drops the kernel's reference. */
 void handle_release(struct handle *h);
 
-/* For the length of one operation. NULL only for a FLUSH or RELEASE that is repeated after a restart. */
+/* For the length of one operation. NULL for a FLUSH or RELEASE that is repeated after a restart. After request_begin it
+ * may be NULL for any request, because an early reply lets the kernel release the handle. */
 struct handle *handle_ref(const struct fuse_file_info *fi);
 void handle_unref(struct handle *h); /* accepts NULL */
 DEFINE_CLEANUP(struct handle *, handle_unref)

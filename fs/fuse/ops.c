@@ -219,6 +219,7 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
                              .atime_ns = from_timespec(st->st_atim),
                              .mtime_ns = from_timespec(st->st_mtim)};
     struct volume_attr out;
+    struct handle *h CLEANUP(handle_unref) = fi && (to_set & FUSE_SET_ATTR_SIZE) ? handle_ref(fi) : NULL;
     struct request r;
     unsigned which = 0;
     struct stat synth;
@@ -245,8 +246,7 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
         which &= ~(unsigned)VOLUME_MTIME;
     if ((which & VOLUME_MODE) && (in.mode & S_ISGID))
         permission_prepare_setgid(&r);
-    if (fi && (which & VOLUME_SIZE)) { /* ftruncate(2) */
-        struct handle *h CLEANUP(handle_unref) = handle_ref(fi);
+    if (h) { /* ftruncate(2) */
         reply_setattr(&r, ino, which, volume_file_setattr(h->file, &r.who, which, &in, &out), &out);
         return;
     }

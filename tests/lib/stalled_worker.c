@@ -5,7 +5,7 @@
  * If there is a file $RAFTFS_STALL.OPCODE, the worker removes it, and waits while somebody has an exclusive flock on it.
  * The process aborts if the request was overwritten meanwhile.
  */
-#define FUSE_USE_VERSION 35
+#define FUSE_USE_VERSION 312
 #include <dlfcn.h>
 #include <fuse_lowlevel.h>
 #include <limits.h>
