@@ -386,8 +386,6 @@ NODISCARD int session_wait_seq(struct client *c, struct client_call *call, uint6
                                struct client_cancel *cancel);
 /* Whether its shard will soon take no more writes before the call, which has a seq, is answered. */
 bool session_held_up(struct client *c, const struct client_call *call);
-/* Whether all earlier writes of its shard are answered. */
-bool session_is_oldest(struct client *c, const struct client_call *call);
 /* It was never sent; session_answered: the answer was heard. */
 void session_release_seq(struct client *c, uint64_t client, uint64_t seq);
 void session_answered(struct client *c, const struct client_call *call);

@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/client/pipeline.h"
 
-#define COLLECT_MS 10 /* for each write; the next pipeline_collect goes on where this one stops */
+#define COLLECT_MS                                                                                 \
+    (CONNECT_MS + PATIENCE_MS) /* for each shard: enough to leave a node that is gone */
+#define REST_MS                                                                                    \
+    3000 /* after that has run out: the shard's group may be down too, and each attempt sends a write */
 
 static _Thread_local GQueue started = G_QUEUE_INIT;
-static _Thread_local bool is_collecting;
+static _Thread_local uint64_t next_collect_ns;
 
 void pipeline_add(struct client_call *call)
 {
@@ -60,26 +63,32 @@ void pipeline_redirect(struct client *c, const struct client_call *answered, uin
     }
 }
 
-/* A write without a connection must be sent again. Its group may be down too, so only one of a shard is, and rarely. */
-static bool is_due(struct client *c, const struct client_call *call)
+static bool blocks_its_shard(struct client *c, const struct client_call *call)
 {
-    if (!call->seq || call->reply ||
-        ms_since(call->sent_ns) < (call->conn ? PATIENCE_MS : ATTEMPT_MS))
-        return false;
-    return session_held_up(c, call) && (call->conn || session_is_oldest(c, call));
+    return call->owner == c && call->seq && !call->reply &&
+           ms_since(call->sent_ns) >= PATIENCE_MS && session_held_up(c, call);
 }
 
 void pipeline_collect(struct client *c, const struct client_call *awaited, uint64_t deadline_ns,
                       struct client_cancel *cancel)
 {
-    if (is_collecting)
+    uint16_t shard = awaited->shard;
+    uint64_t until_ns = 0;
+    bool has_failed = false;
+
+    if (clock_mono_ns() < next_collect_ns)
         return;
-    is_collecting = true;
+    next_collect_ns = UINT64_MAX; /* the calls below come here too */
     for (GList *l = started.head; l && !cancel_fired(cancel); l = l->next) {
         struct client_call *call = l->data;
-        if (call->owner == c && call->shard != awaited->shard && is_due(c, call))
-            (void)!pipeline_run(c, call, deadline_first(deadline_ns, deadline_in(COLLECT_MS)),
-                                cancel);
+        if (call->shard == awaited->shard || !blocks_its_shard(c, call))
+            continue;
+        if (call->shard != shard)
+            until_ns = deadline_first(deadline_ns, deadline_in(COLLECT_MS));
+        shard = call->shard;
+        if (!call->conn)
+            call_aim(c, call);
+        has_failed |= pipeline_run(c, call, until_ns, cancel) < 0;
     }
-    is_collecting = false;
+    next_collect_ns = has_failed ? deadline_in(REST_MS) : 0;
 }

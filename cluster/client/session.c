@@ -332,15 +332,6 @@ bool session_held_up(struct client *c, const struct client_call *call)
     return held_up;
 }
 
-bool session_is_oldest(struct client *c, const struct client_call *call)
-{
-    pthread_mutex_lock(&c->lock);
-    const struct client_write *oldest = oldest_in(c, call->shard);
-    const bool is_oldest = call->client == c->session && oldest && oldest->seq == call->seq;
-    pthread_mutex_unlock(&c->lock);
-    return is_oldest;
-}
-
 int session_wait_seq(struct client *c, struct client_call *call, uint64_t deadline_ns,
                      struct client_cancel *cancel)
 {
