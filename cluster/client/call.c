@@ -116,6 +116,7 @@ static int back_off(struct client_call *call, uint64_t deadline_ns, struct clien
 
     call->backoff_ms = MIN(ms * 2, call->backoff_max_ms);
     call->stale_tried = false;
+    pipeline_collect(call, deadline_ns, cancel);
     return cancel_sleep(cancel, ms - (unsigned)(call->ticket.id * 7 % (ms / 2)), deadline_ns);
 }
 
@@ -318,7 +319,7 @@ static int receive(struct client *c, struct client_call *call, uint64_t deadline
         int r = receive_frame(c, call, deadline_first(deadline_ns, look_ns), cancel);
         if (r != -ERR_TIMEOUT || deadline_over(deadline_ns) || check_attempt(c, call) < 0)
             return r;
-        pipeline_collect(c, call, deadline_ns, cancel);
+        pipeline_collect(call, deadline_ns, cancel);
         if (deadline_over(until_ns) || !deadline_over(call->hearsay_ns)) /* one was extended */
             continue;
         bool late = ms_since(call->sent_ns) >= call->attempt_ms;
@@ -521,8 +522,6 @@ int call_run(struct client *c, struct client_call *call, uint64_t deadline_ns,
             r = 0;
         if (r < 0)
             return r;
-        if (!call->reply)
-            pipeline_collect(c, call, deadline_ns, cancel);
     }
     return 0;
 }

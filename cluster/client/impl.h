@@ -240,6 +240,7 @@ struct client_call {
     struct txn *txn;
     GQueue *started_by; /* not NULL: in this list of its thread's, between start and wait */
     GList started_link;
+    uint64_t collected_ns; /* when pipeline_collect last tried its shard; or 0 */
 };
 
 /* client.c: a client that knows no node yet. */

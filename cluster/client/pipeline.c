@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/client/pipeline.h"
 
-#define COLLECT_MS                                                                                 \
-    (CONNECT_MS + PATIENCE_MS) /* for each shard: enough to leave a node that is gone */
-#define REST_MS                                                                                    \
-    3000 /* after that has run out: the shard's group may be down too, and each attempt sends a write */
+/* Longer than an election, after which pipeline_redirect is faster. It also limits resends to a group that is down. */
+#define OVERDUE_MS 2000
+/* Longer than a dial, or a write might never leave a node that is gone. */
+#define COLLECT_MS (CONNECT_MS + PATIENCE_MS)
 
 static _Thread_local GQueue started = G_QUEUE_INIT;
-static _Thread_local uint64_t next_collect_ns;
+static _Thread_local bool is_collecting;
 
 void pipeline_add(struct client_call *call)
 {
@@ -65,30 +65,54 @@ void pipeline_redirect(struct client *c, const struct client_call *answered, uin
 
 static bool blocks_its_shard(struct client *c, const struct client_call *call)
 {
-    return call->owner == c && call->seq && !call->reply &&
-           ms_since(call->sent_ns) >= PATIENCE_MS && session_held_up(c, call);
+    return call->owner == c && call->seq && !call->reply && session_held_up(c, call);
 }
 
-void pipeline_collect(struct client *c, const struct client_call *awaited, uint64_t deadline_ns,
+/* The one that was left alone for longest, so that shards that are down starve no others; or NULL. */
+static const struct client_call *most_overdue(struct client *c, uint16_t except_shard)
+{
+    const struct client_call *found = NULL;
+    uint64_t longest_ms = OVERDUE_MS;
+
+    for (const GList *l = started.head; l; l = l->next) {
+        const struct client_call *call = l->data;
+        const uint64_t ms = ms_since(MAX(call->sent_ns, call->collected_ns));
+        if (ms > longest_ms && call->shard != except_shard && blocks_its_shard(c, call)) {
+            found = call;
+            longest_ms = ms;
+        }
+    }
+    return found;
+}
+
+static int collect_shard(struct client *c, uint16_t shard, uint64_t deadline_ns,
+                         struct client_cancel *cancel)
+{
+    int r = 0;
+
+    for (GList *l = started.head; l; l = l->next) {
+        struct client_call *call = l->data;
+        if (call->shard != shard || !blocks_its_shard(c, call))
+            continue;
+        if (!call->conn && __atomic_load_n(&leader_group(c, call)->leader, __ATOMIC_RELAXED))
+            call_aim(c, call); /* else its own search goes on */
+        if (r == 0)
+            r = pipeline_run(c, call, deadline_ns, cancel);
+        call->collected_ns = clock_mono_ns();
+    }
+    return r;
+}
+
+void pipeline_collect(const struct client_call *awaited, uint64_t deadline_ns,
                       struct client_cancel *cancel)
 {
-    uint16_t shard = awaited->shard;
-    uint64_t until_ns = 0;
-    bool has_failed = false;
+    const uint64_t until_ns = deadline_first(deadline_ns, deadline_in(COLLECT_MS));
+    const struct client_call *due;
 
-    if (clock_mono_ns() < next_collect_ns)
+    if (is_collecting)
         return;
-    next_collect_ns = UINT64_MAX; /* the calls below come here too */
-    for (GList *l = started.head; l && !cancel_fired(cancel); l = l->next) {
-        struct client_call *call = l->data;
-        if (call->shard == awaited->shard || !blocks_its_shard(c, call))
-            continue;
-        if (call->shard != shard)
-            until_ns = deadline_first(deadline_ns, deadline_in(COLLECT_MS));
-        shard = call->shard;
-        if (!call->conn)
-            call_aim(c, call);
-        has_failed |= pipeline_run(c, call, until_ns, cancel) < 0;
-    }
-    next_collect_ns = has_failed ? deadline_in(REST_MS) : 0;
+    is_collecting = true;
+    for (int r = 0; r == 0 && (due = most_overdue(awaited->owner, awaited->shard));)
+        r = collect_shard(awaited->owner, due->shard, until_ns, cancel);
+    is_collecting = false;
 }

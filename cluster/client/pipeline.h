@@ -19,10 +19,10 @@ NODISCARD int pipeline_run(struct client *c, struct client_call *call, uint64_t 
                            struct client_cancel *cancel);
 /* The same for all writes. A thread does this before it waits for a slot, or it might wait for itself. */
 NODISCARD int pipeline_drain(struct client *c, uint64_t deadline_ns, struct client_cancel *cancel);
-/* Called repeatedly while `awaited` has no reply. Runs the writes that are about to block other shards, for up to 1.5 s
- * a shard. Those of its own shard are left alone: it may be one of them, or stand in for one. Errors show when each is
- * waited for. */
-void pipeline_collect(struct client *c, const struct client_call *awaited, uint64_t deadline_ns,
+/* Called whenever `awaited` pauses or meets silence. For up to 1.5 s, runs the writes that have been left alone for 2 s
+ * and are about to block their shards. It skips the shard of `awaited`, which may be one of them or stand in for one.
+ * Errors show when each is waited for. */
+void pipeline_collect(const struct client_call *awaited, uint64_t deadline_ns,
                       struct client_cancel *cancel);
 /* `answered` had to look for its leader. The other requests to that group follow it now, or each would do so only
  * when it is waited for, one commit after the other. */

@@ -6,12 +6,13 @@
 #include <stdatomic.h>
 
 enum { DOWN = 5, UP = 3 }; /* shards; put_key writes to UP */
-#define DEADLINE_MS 15000
+#define WRITES_MAX  (2 * SESSION_WINDOW)
+#define DEADLINE_MS 30000
 
 static struct {
     pthread_t thread;
-    uint16_t shard;  /* of the writes after the first one */
-    unsigned n_more; /* their number */
+    uint16_t shards[WRITES_MAX]; /* of its writes */
+    unsigned n;
     atomic_bool has_started;
     unsigned failures;
 } writer;
@@ -35,27 +36,34 @@ static int two_groups(void **state UNUSED)
     put_in(&t, DOWN);
     T_OK(txn_run(x.client, &t, 0, NULL));
     T_OK(put_key(x.client, 0, NULL));
+    writer = (typeof(writer)){.shards = {DOWN}, .n = 1};
     return 0;
 }
 
 static void *writer_main(void *arg UNUSED)
 {
-    struct txn t[1 + SESSION_WINDOW] = {0};
-    for (unsigned i = 0; i <= writer.n_more; i++) {
-        put_in(&t[i], i == 0 ? DOWN : writer.shard);
+    struct txn t[WRITES_MAX] = {0};
+    for (unsigned i = 0; i < writer.n; i++) {
+        put_in(&t[i], writer.shards[i]);
         writer.failures += txn_start(x.client, &t[i]) < 0;
     }
     writer.has_started = true;
-    for (unsigned i = 0; i <= writer.n_more; i++) {
+    for (unsigned i = 0; i < writer.n; i++) {
         writer.failures += txn_wait(x.client, &t[i], 0, NULL) < 0;
         txn_finish(&t[i]);
     }
     return NULL;
 }
 
+static void add_writes(uint16_t shard, unsigned n)
+{
+    while (n-- > 0)
+        writer.shards[writer.n++] = shard;
+}
+
 static void start_writer(uint16_t shard, unsigned n_more)
 {
-    writer = (typeof(writer)){.shard = shard, .n_more = n_more};
+    add_writes(shard, n_more);
     assert_int_equal(pthread_create(&writer.thread, NULL, writer_main, NULL), 0);
     T_EVENTUALLY(writer.has_started);
 }
@@ -79,7 +87,7 @@ static void expect_others_to_pass(unsigned n_started)
         r = put_key(x.client, DEADLINE_MS, NULL);
     end_outage();
     T_OK(r);
-    assert_int_equal(fake_executed(x.fake), before + 1 + n_started + n_others);
+    assert_int_equal(fake_executed(x.fake), before + writer.n + n_others);
 }
 
 TEST(a_wait_for_a_leader_holds_up_no_other_shard)
@@ -118,6 +126,16 @@ TEST(a_started_write_leaves_a_node_that_answers_no_dial)
     expect_others_to_pass(1);
 }
 
+TEST(further_shards_that_are_down_starve_no_healthy_one)
+{
+    fake_lead_group(x.fake, 2, 0);
+    for (unsigned shard = DOWN + 1; shard <= DOWN + 3; shard++) {
+        fake_own(x.fake, shard, 2);
+        add_writes((uint16_t)shard, SESSION_WINDOW / 3);
+    }
+    expect_others_to_pass(1);
+}
+
 TEST(started_writes_that_fill_a_window_by_themselves_are_collected)
 {
     fake_lead_group(x.fake, 2, 0);
@@ -144,5 +162,6 @@ T_MAIN(S(a_wait_for_a_leader_holds_up_no_other_shard),
        S(a_started_write_follows_a_new_leader_during_the_wait),
        S(a_started_write_whose_reply_is_lost_is_sent_again_during_the_wait),
        S(a_started_write_leaves_a_node_that_answers_no_dial),
+       S(further_shards_that_are_down_starve_no_healthy_one),
        S(started_writes_that_fill_a_window_by_themselves_are_collected),
        S(started_writes_are_not_sent_again_to_the_group_that_is_down))
