@@ -3,7 +3,7 @@
 
 /* Longer than an election, after which pipeline_redirect is faster. It also limits resends to a group that is down. */
 #define OVERDUE_MS 2000
-/* Longer than a dial, or a write might never leave a node that is gone. */
+/* Longer than a direct dial, or a write might never leave a node that is gone. */
 #define COLLECT_MS (CONNECT_MS + PATIENCE_MS)
 
 static _Thread_local GQueue started = G_QUEUE_INIT;
@@ -106,10 +106,10 @@ static int collect_shard(struct client *c, uint16_t shard, uint64_t deadline_ns,
 void pipeline_collect(const struct client_call *awaited, uint64_t deadline_ns,
                       struct client_cancel *cancel)
 {
-    const uint64_t until_ns = deadline_first(deadline_ns, deadline_in(COLLECT_MS));
+    const uint64_t until_ns = deadline_in(COLLECT_MS);
     const struct client_call *due;
 
-    if (is_collecting)
+    if (is_collecting || (deadline_ns && deadline_ns < deadline_in(COLLECT_MS + ATTEMPT_MS)))
         return;
     is_collecting = true;
     for (int r = 0; r == 0 && (due = most_overdue(awaited->owner, awaited->shard));)

@@ -21,7 +21,7 @@ NODISCARD int pipeline_run(struct client *c, struct client_call *call, uint64_t 
 NODISCARD int pipeline_drain(struct client *c, uint64_t deadline_ns, struct client_cancel *cancel);
 /* Called whenever `awaited` pauses or meets silence. For up to 1.5 s, runs the writes that have been left alone for 2 s
  * and are about to block their shards. It skips the shard of `awaited`, which may be one of them or stand in for one.
- * Errors show when each is waited for. */
+ * Does nothing if the deadline of `awaited` is near. Errors show when each is waited for. */
 void pipeline_collect(const struct client_call *awaited, uint64_t deadline_ns,
                       struct client_cancel *cancel);
 /* `answered` had to look for its leader. The other requests to that group follow it now, or each would do so only

@@ -142,15 +142,16 @@ TEST(started_writes_that_fill_a_window_by_themselves_are_collected)
     expect_others_to_pass(SESSION_WINDOW);
 }
 
-TEST(started_writes_are_not_sent_again_to_the_group_that_is_down)
+TEST(started_writes_are_not_sent_again_to_the_shard_that_is_down)
 {
     const unsigned first = fake_count(x.fake, MSG_txn), n_more = SESSION_WINDOW / 2;
     const uint64_t awaited = fake_seen(x.fake, MSG_txn, first - 1).seq + 1;
+    const unsigned n_retries = 80; /* by then the other writes are overdue */
     unsigned copies = 0;
     fake_lead_group(x.fake, 2, 0);
     start_writer(DOWN, n_more);
-    T_EVENTUALLY(fake_count(x.fake, MSG_txn) >= first + 2 * n_more);
-    for (unsigned i = first; i < first + 2 * n_more; i++)
+    T_EVENTUALLY(fake_count(x.fake, MSG_txn) >= first + n_more + n_retries);
+    for (unsigned i = first; i < first + n_more + n_retries; i++)
         copies += fake_seen(x.fake, MSG_txn, i).seq != awaited;
     end_outage();
     assert_int_equal(copies, n_more);
@@ -164,4 +165,4 @@ T_MAIN(S(a_wait_for_a_leader_holds_up_no_other_shard),
        S(a_started_write_leaves_a_node_that_answers_no_dial),
        S(further_shards_that_are_down_starve_no_healthy_one),
        S(started_writes_that_fill_a_window_by_themselves_are_collected),
-       S(started_writes_are_not_sent_again_to_the_group_that_is_down))
+       S(started_writes_are_not_sent_again_to_the_shard_that_is_down))
