@@ -78,7 +78,7 @@ def shared_hash():
 def c_libraries():
     """The C files of tests/ that are no test, such as the simulator."""
     def is_test(file):
-        return re.search(r"(?m)^\w+ fuzz_one\(" if file.startswith("tests/fuzz/") else r"(?m)^TEST\(|^int main\(", code(file))
+        return re.search(r"(?m)^\w+ fuzz_one\(" if file.startswith("tests/fuzz/") else r"(?m)^TEST(_WITH)?\(|^int main\(", code(file))
 
     return {file for file in matching(r"tests/.*\.[ch]$") if file.endswith(".h") or not is_test(file)}
 

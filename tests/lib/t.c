@@ -17,6 +17,7 @@ static const char *self = "test"; /* argv[0], for the replay command */
 static const char *pattern;
 static bool seed_drawn;
 static uint64_t seed;
+static struct t_test *registered; /* sorted by line */
 
 /* Strings and directories kept until the end; only the process that made them removes them, not a
  * forked child that happens to exit. */
@@ -63,7 +64,7 @@ static size_t without_skipped(const struct CMUnitTest *tests, size_t n, struct C
     return kept;
 }
 
-int t_run(int argc, char **argv, const struct CMUnitTest *tests, size_t n)
+static int run_list(int argc, char **argv, const struct CMUnitTest *tests, size_t n)
 {
     self = argv[0];
     if (argc > 1 && strcmp(argv[1], "--list") == 0) {
@@ -87,6 +88,43 @@ int t_run(int argc, char **argv, const struct CMUnitTest *tests, size_t n)
                 pattern ? " " : "", pattern ? pattern : "");
     clean_up();
     return failed;
+}
+
+void t_register(struct t_test *test)
+{
+    /* The order of constructors depends on the compiler and the linker. */
+    struct t_test **at = &registered;
+    while (*at && (*at)->line <= test->line)
+        at = &(*at)->next;
+    test->next = *at;
+    *at = test;
+}
+
+static bool is_listed(const struct t_test *test, const struct CMUnitTest *tests, size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        if (tests[i].test_func == test->unit.test_func)
+            return true;
+    return false;
+}
+
+int t_run(int argc, char **argv, const struct CMUnitTest *tests, size_t n)
+{
+    g_autoptr(GArray) all = g_array_new(FALSE, FALSE, sizeof(struct CMUnitTest));
+    g_array_append_vals(all, tests, (guint)n);
+    for (const struct t_test *t = registered; t; t = t->next) {
+        if (n == 0) {
+            g_array_append_val(all, t->unit);
+        } else if (!is_listed(t, tests, n)) {
+            fprintf(stderr, "%s: add %s to the list of tests\n", argv[0], t->unit.name);
+            return 1;
+        }
+    }
+    if (all->len == 0) {
+        fprintf(stderr, "%s: no test is registered\n", argv[0]);
+        return 1;
+    }
+    return run_list(argc, argv, &g_array_index(all, struct CMUnitTest, 0), all->len);
 }
 
 uint64_t t_seed(void)

@@ -8,7 +8,7 @@
  *       T_OK(wal_open(dir, &w));
  *       assert_int_equal(wal_last(w), 3);
  *   }
- *   T_MAIN(T(a_torn_tail_is_cut), T(...))
+ *   T_MAIN()
  *
  * The program takes a pattern of test names to run ('*' matches anything); --list names them.
  */
@@ -22,14 +22,35 @@
 #include "cluster/base/err.h"
 #include "cluster/base/rng.h"
 
-#define TEST(name) static void name(void **state UNUSED)
-#define T(name)    cmocka_unit_test(name)
+/* Defines a test and registers it. cmocka calls set_up before it and tear_down after it; either may
+ * be NULL. */
+#define TEST_WITH(name, set_up, tear_down)                                                         \
+    static void name(void **state);                                                                \
+    __attribute__((constructor)) static void t_register_##name(void)                               \
+    {                                                                                              \
+        static struct t_test test_ = {{#name, name, set_up, tear_down}, __LINE__};                 \
+        t_register(&test_);                                                                        \
+    }                                                                                              \
+    static void name(void **state UNUSED)
+#define TEST(name) TEST_WITH(name, NULL, NULL)
+
+struct t_test {
+    struct CMUnitTest unit;
+    int line;
+    struct t_test *next;
+};
+void t_register(struct t_test *test);
+
+/* T_MAIN() runs the registered tests in source order. T_MAIN(T(a), T(b)) runs that list instead,
+ * and fails if it omits a test. (The array starts with a dummy because C has no empty arrays.) */
+#define T(name) cmocka_unit_test(name)
 #define T_MAIN(...)                                                                                \
     int main(int argc, char **argv)                                                                \
     {                                                                                              \
-        const struct CMUnitTest tests[] = {__VA_ARGS__};                                           \
-        return t_run(argc, argv, tests, ARRAY_LEN(tests));                                         \
+        const struct CMUnitTest tests[] = {{0}, __VA_ARGS__};                                      \
+        return t_run(argc, argv, tests + 1, ARRAY_LEN(tests) - 1);                                 \
     }
+/* The same for a program with its own main. n is 0 if there is no list. */
 int t_run(int argc, char **argv, const struct CMUnitTest *tests, size_t n);
 
 /* expr must give 0 (or, T_COUNT, not less than 0; T_ERR, exactly -ERR_x). They yield its value. */

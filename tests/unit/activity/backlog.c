@@ -160,8 +160,4 @@ TEST(each_removal_is_counted_once_and_covered_by_a_record_of_its_user)
     }
 }
 
-T_MAIN(T(one_unlink_is_exact_beside_a_million_of_another_user),
-       T(one_unlink_is_exact_beside_those_of_another_command), T(a_removed_tree_is_one_record),
-       T(a_directory_hides_no_rename_no_neighbor_and_no_other_process),
-       T(a_user_who_never_stops_sends_the_allowance_and_one_folded_record_a_minute),
-       T(each_removal_is_counted_once_and_covered_by_a_record_of_its_user))
+T_MAIN()

@@ -170,7 +170,4 @@ TEST(records_outlast_an_outage)
     collector_destroy(collector);
 }
 
-T_MAIN(T(a_record_matches_by_its_paths_or_its_directory), T(folded_matches_displace_no_exact_one),
-       T(records_are_dated_by_their_age), T(only_a_certain_setting_erases),
-       T(a_malformed_record_is_refused), T(an_idle_mount_sends_nothing),
-       T(records_outlast_an_outage))
+T_MAIN()

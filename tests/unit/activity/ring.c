@@ -108,8 +108,4 @@ TEST(a_ring_goes_on_after_its_directory_was_deleted)
     assert_int_equal(read_and_destroy(r).last, 2);
 }
 
-T_MAIN(T(a_full_ring_loses_its_oldest_entries_also_over_restarts),
-       T(damage_costs_the_rest_of_one_segment), T(old_days_expire),
-       T(a_nearly_full_disk_gets_no_entry),
-       T(the_entry_after_an_error_says_how_many_records_were_dropped),
-       T(a_ring_goes_on_after_its_directory_was_deleted))
+T_MAIN()

@@ -94,6 +94,4 @@ TEST(damage_in_what_is_out_of_date_is_noticed_too)
     T_CONTAINS(msg.text, name);
 }
 
-T_MAIN(T(each_backup_of_a_chain_gives_the_store_of_its_moment),
-       T(a_value_that_the_backup_below_lacks_is_noticed),
-       T(damage_in_what_is_out_of_date_is_noticed_too))
+T_MAIN()

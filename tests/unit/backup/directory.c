@@ -106,7 +106,4 @@ TEST(a_chain_with_a_gap_has_no_depth)
     assert_false(backup_dir_is_base(less, backup_dir_newest(less, names[0], 0)));
 }
 
-T_MAIN(T(an_unfinished_backup_counts_for_nothing), T(a_backup_that_was_cut_off_is_no_base),
-       T(two_do_not_write_to_a_directory_at_once),
-       T(an_older_program_and_this_one_do_not_write_to_a_directory_at_once),
-       T(a_process_with_the_lock_knows_what_others_did_before), T(a_chain_with_a_gap_has_no_depth))
+T_MAIN()

@@ -65,4 +65,4 @@ TEST(format_2_is_read)
     image_has(t_data("backup-v2.full"), true, ARRAY_LEN(rows));
 }
 
-T_MAIN(T(format_1_is_read), T(format_2_is_read))
+T_MAIN()

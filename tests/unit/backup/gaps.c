@@ -97,6 +97,4 @@ TEST(the_newest_backup_with_gaps_is_kept_without_being_counted)
     keeps(2, "wgWW");
 }
 
-T_MAIN(T(a_backup_with_gaps_is_chosen_only_if_damage_is_accepted), T(a_backup_with_gaps_is_damaged),
-       T(a_restore_stops_at_a_lost_value), T(a_lost_value_that_is_skipped_is_the_only_gap),
-       T(the_newest_backup_with_gaps_is_kept_without_being_counted))
+T_MAIN()

@@ -419,13 +419,4 @@ TEST(a_file_that_is_cut_at_the_end_of_a_backup_inside_it_is_not_whole)
     T_ERR(ERR_CORRUPT, backup_lookup_check_ends(l, NULL));
 }
 
-T_MAIN(T(random_chains_with_clones_and_deletions_read_as_chain_next_does),
-       T(with_a_flipped_bit_in_any_section_each_read_is_right_or_fails),
-       T(with_a_file_cut_in_any_section_each_read_is_right_or_fails),
-       T(with_any_section_missing_each_read_is_right_or_fails),
-       T(every_value_that_a_restore_would_save_from_a_damaged_file_can_be_read),
-       T(a_lost_row_fails_with_its_copies_and_not_its_neighbours),
-       T(a_base_with_another_version_does_not_give_the_value),
-       T(backups_inside_a_backup_do_not_mislead),
-       T(a_checksum_that_is_right_by_chance_among_many_does_not_mislead),
-       T(a_file_that_is_cut_at_the_end_of_a_backup_inside_it_is_not_whole))
+T_MAIN()

@@ -176,7 +176,4 @@ TEST(an_intact_copy_leaves_nothing_of_a_repair_that_broke_off)
     fake_cluster_destroy(k);
 }
 
-T_MAIN(T(a_restore_that_broke_off_anywhere_goes_on),
-       T(another_backup_begins_anew_and_leaves_nothing_of_the_first),
-       T(a_cluster_that_holds_a_key_stays_as_it_is),
-       T(an_intact_copy_leaves_nothing_of_a_repair_that_broke_off))
+T_MAIN()

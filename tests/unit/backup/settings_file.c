@@ -92,8 +92,4 @@ TEST(only_the_settings_of_deleted_backups_are_pruned)
     assert_int_equal(access(t_path(x.dir, "editor.settings"), F_OK), 0);
 }
 
-T_MAIN(T(a_renamed_backup_keeps_its_settings),
-       T(the_settings_of_another_backup_with_that_name_are_not_used),
-       T(each_changed_byte_and_each_truncation_is_noticed),
-       T(settings_stay_beside_a_backup_that_cannot_be_read),
-       T(only_the_settings_of_deleted_backups_are_pruned))
+T_MAIN()

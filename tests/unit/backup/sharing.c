@@ -359,10 +359,4 @@ TEST(damage_costs_the_copies_of_what_is_lost_and_puts_them_in_gaps)
     }
 }
 
-T_MAIN(T(a_shared_value_is_saved_and_restored_once), T(clones_of_what_the_base_has_add_no_data),
-       T(a_clone_outlives_its_source_also_if_the_base_is_out_of_reach),
-       T(a_clone_does_not_get_a_block_that_its_source_got_later),
-       T(a_backup_at_level_6_has_clones_in_full_and_can_be_built_on),
-       T(each_backup_of_a_random_chain_restores_with_all_sharing),
-       T(a_restore_with_clones_can_be_repeated_after_any_write),
-       T(damage_costs_the_copies_of_what_is_lost_and_puts_them_in_gaps))
+T_MAIN()

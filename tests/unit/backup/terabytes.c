@@ -266,8 +266,4 @@ TEST(the_caches_stay_under_150_mb)
     close_backup();
 }
 
-T_MAIN(T(a_small_file_five_levels_deep_costs_under_600_mb_of_reading),
-       T(keys_in_order_cost_under_one_and_a_half_times_their_size),
-       T(keys_beside_a_terabyte_of_zeros_are_found_without_reading_that),
-       T(unreadable_sectors_fail_their_keys_until_they_can_be_read_again),
-       T(the_caches_stay_under_150_mb))
+T_MAIN()

@@ -68,8 +68,4 @@ TEST(another_file_of_that_name_is_neither_trusted_nor_removed)
     assert_int_equal(access(t_path(s->dir, "verified"), F_OK), 0);
 }
 
-T_MAIN(T(a_verification_counts_neither_before_it_began_nor_after_its_time),
-       T(a_verification_counts_only_for_backups_that_build_on_it),
-       T(a_chain_that_has_lost_a_file_is_not_trusted),
-       T(each_cluster_in_a_directory_has_its_own_note),
-       T(another_file_of_that_name_is_neither_trusted_nor_removed))
+T_MAIN()

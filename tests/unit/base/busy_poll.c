@@ -98,10 +98,4 @@ TEST(one_thread_at_a_time_has_an_account)
     assert_false(busy_poll_take(&b));
 }
 
-T_MAIN(T(an_event_within_the_window_ends_the_wait),
-       T(after_a_wait_in_vain_the_account_rests_fifty_times_as_long),
-       T(events_that_came_in_time_pay_for_a_wait_in_vain),
-       T(an_event_that_waited_for_the_turn_of_other_work_is_a_loss),
-       T(a_long_good_time_pays_for_no_long_bad_one),
-       T(a_process_that_stood_still_for_an_hour_polls_again_after_a_second),
-       T(one_thread_at_a_time_has_an_account))
+T_MAIN()

@@ -114,9 +114,4 @@ TEST(each_relapse_doubles_the_probes_until_the_path_has_lasted)
     }
 }
 
-T_MAIN(T(a_path_that_tcp_does_not_blame_stays_direct),
-       T(a_dead_target_costs_a_few_questions_and_the_next_search_asks_others),
-       T(a_search_without_other_nodes_ends_at_once),
-       T(a_third_node_that_fails_is_followed_by_the_next),
-       T(only_good_probes_in_a_row_end_a_detour),
-       T(each_relapse_doubles_the_probes_until_the_path_has_lasted))
+T_MAIN()

@@ -73,6 +73,4 @@ TEST(the_umask_applies_unless_it_is_turned_off)
     umask(before);
 }
 
-T_MAIN(T(replacing_syncs_the_file_and_its_directory), T(a_failed_sync_leaves_only_the_old_file),
-       T(a_link_under_the_temporary_name_is_not_written_through),
-       T(creating_spares_a_file_that_exists), T(the_umask_applies_unless_it_is_turned_off))
+T_MAIN()

@@ -66,7 +66,4 @@ TEST(levels_that_make_no_sense_are_refused)
             fail_msg("\"%s\" was taken", bad[i]);
 }
 
-T_MAIN(T(a_program_says_the_levels_that_it_speaks_and_a_node_also_the_clusters),
-       T(a_program_that_says_nothing_of_levels_speaks_the_first),
-       T(what_is_said_is_heard_and_unknown_words_are_passed_over),
-       T(levels_that_make_no_sense_are_refused))
+T_MAIN()

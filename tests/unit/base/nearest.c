@@ -53,7 +53,4 @@ TEST(a_word_longer_than_any_name_is_near_nothing)
     far(word);
 }
 
-T_MAIN(T(a_letter_may_be_missing_added_or_wrong), T(neighbours_that_changed_places_count_one),
-       T(the_beginning_of_a_name_is_near_it), T(a_word_with_too_many_mistakes_is_near_nothing),
-       T(of_two_that_are_equally_near_the_first_is_named),
-       T(a_word_longer_than_any_name_is_near_nothing))
+T_MAIN()

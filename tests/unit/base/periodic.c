@@ -61,7 +61,4 @@ TEST(stopping_ends_the_interval_without_a_call)
     assert_int_equal(c.calls, 0);
 }
 
-T_MAIN(cmocka_unit_test(the_function_is_called_again_after_the_interval_that_it_returns),
-       cmocka_unit_test(an_idle_thread_makes_one_call_for_each_wake_up),
-       cmocka_unit_test(a_wake_up_during_a_call_is_not_lost),
-       cmocka_unit_test(stopping_ends_the_interval_without_a_call))
+T_MAIN()

@@ -220,12 +220,4 @@ TEST(a_message_that_names_an_unknown_node_or_group_is_refused)
     assert_false(capacity_decode(&m, &back));
 }
 
-T_MAIN(T(the_maximum_has_one_copy_in_a_zone_at_most), T(a_new_cluster_of_equal_disks_is_left_alone),
-       T(a_small_disk_does_not_limit_the_large_ones), T(random_disks_are_used_almost_in_full),
-       T(no_step_leaves_data_in_fewer_zones_or_on_a_node_without_space),
-       T(three_more_nodes_double_a_full_cluster_and_get_little_more_than_their_share),
-       T(one_large_node_relieves_three_full_ones), T(sizes_that_waver_cause_no_moves),
-       T(a_cluster_that_grew_node_by_node_can_be_healed_when_half_full),
-       T(a_third_node_gives_each_group_its_third_replica),
-       T(a_node_that_is_down_neither_gives_nor_gets),
-       T(a_message_that_names_an_unknown_node_or_group_is_refused))
+T_MAIN()

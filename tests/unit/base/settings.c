@@ -95,9 +95,4 @@ TEST(a_malformed_or_overlong_list_is_refused)
     assert_int_equal(typed(SETTING_JOBS, list->str), REFUSED);
 }
 
-T_MAIN(T(each_default_is_read_back_from_its_text), T(a_duration_is_within_its_limit_or_never),
-       T(never_does_not_erase_the_record_of_removals),
-       T(a_rate_is_whole_mib_with_or_without_a_unit),
-       T(a_released_file_keeps_the_meaning_of_its_suffix),
-       T(a_list_allows_its_users_and_the_members_of_its_groups), T(only_off_binds_root),
-       T(a_malformed_or_overlong_list_is_refused))
+T_MAIN()

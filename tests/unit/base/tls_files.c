@@ -11,7 +11,7 @@
 
 /* --- files ------------------------------------------------------------------------------------ */
 
-TEST(a_key_that_others_may_read_is_refused)
+TEST_WITH(a_key_that_others_may_read_is_refused, set_up, NULL)
 {
     struct errmsg msg;
     struct tls_ctx *ctx = NULL;
@@ -36,7 +36,7 @@ static void create_fails(const char *cert, const char *key, const char *ca, cons
     T_CONTAINS(msg.text, needle);
 }
 
-TEST(wrong_files_are_named_at_the_start)
+TEST_WITH(wrong_files_are_named_at_the_start, set_up, NULL)
 {
     const char *crt = file("n1", ".crt"), *key = file("n1", ".key"), *ca = file("ca", ".crt");
     create_fails(file("none", ".crt"), key, ca, "none.crt");
@@ -59,7 +59,7 @@ static mode_t mode_of(const char *path)
     return st.st_mode & 07777;
 }
 
-TEST(a_new_key_is_private_from_its_creation)
+TEST_WITH(a_new_key_is_private_from_its_creation, set_up, NULL)
 {
     mode_t old = umask(0);
     make("ca", "n9", (struct tls_peer){.role = ROLE_NODE, .node = 9});
@@ -69,7 +69,7 @@ TEST(a_new_key_is_private_from_its_creation)
     assert_int_equal(mode_of(file("ca", ".key")), 0600);
 }
 
-TEST(no_file_is_overwritten_or_left_half_made)
+TEST_WITH(no_file_is_overwritten_or_left_half_made, set_up, NULL)
 {
     struct errmsg msg;
     struct tls_peer who = {.role = ROLE_NODE, .node = 5};
@@ -91,7 +91,7 @@ static void refuse_subject(struct tls_peer who, const char *needle)
     assert_int_not_equal(access(file("x", ".key"), F_OK), 0);
 }
 
-TEST(a_certificate_that_nobody_would_take_is_not_made)
+TEST_WITH(a_certificate_that_nobody_would_take_is_not_made, set_up, NULL)
 {
     refuse_subject((struct tls_peer){.role = ROLE_NODE}, "id from 1");
     refuse_subject((struct tls_peer){.role = ROLE_CLIENT}, "letters");
@@ -110,7 +110,7 @@ TEST(a_certificate_that_nobody_would_take_is_not_made)
     refuse_subject(guest, "is not a valid uid");
 }
 
-TEST(a_certificate_is_valid_for_ten_years)
+TEST_WITH(a_certificate_is_valid_for_ten_years, set_up, NULL)
 {
     FILE *f = fopen(file("n1", ".crt"), "re");
     X509 *cert = PEM_read_X509(f, NULL, NULL, NULL);
@@ -124,7 +124,7 @@ TEST(a_certificate_is_valid_for_ten_years)
     X509_free(cert);
 }
 
-TEST(a_renewed_certificate_goes_with_the_old_key)
+TEST_WITH(a_renewed_certificate_goes_with_the_old_key, set_up, NULL)
 {
     struct errmsg msg;
     struct tls_cert c;
@@ -135,7 +135,7 @@ TEST(a_renewed_certificate_goes_with_the_old_key)
     assert_true(c.who.read_only && c.who.role == ROLE_CLIENT && !c.authority);
 }
 
-TEST(a_renewed_ca_and_the_old_one_take_the_same_certificates)
+TEST_WITH(a_renewed_ca_and_the_old_one_take_the_same_certificates, set_up, NULL)
 {
     char *text;
     size_t n;
@@ -150,7 +150,7 @@ TEST(a_renewed_ca_and_the_old_one_take_the_same_certificates)
     meet("n2", "old", "n1", "ca");
 }
 
-TEST(a_certificate_of_another_ca_is_not_renewed)
+TEST_WITH(a_certificate_of_another_ca_is_not_renewed, set_up, NULL)
 {
     struct errmsg msg;
     struct tls_cert before, after;
@@ -174,7 +174,7 @@ static void refreshes(struct tls_ctx *ctx, int result)
         fail_msg("%d: %s", r, msg.text);
 }
 
-TEST(new_files_are_taken_into_use_while_connections_go_on)
+TEST_WITH(new_files_are_taken_into_use_while_connections_go_on, set_up, NULL)
 {
     struct pair p;
     pair_init(&p, "n2", "ca", "n1", "ca");
@@ -189,7 +189,7 @@ TEST(new_files_are_taken_into_use_while_connections_go_on)
     pair_finish(&p);
 }
 
-TEST(wrong_files_are_told_once_and_those_before_stay_in_use)
+TEST_WITH(wrong_files_are_told_once_and_those_before_stay_in_use, set_up, NULL)
 {
     struct tls_ctx *ctx = context("n1", "ca");
     g_autofree char *text = NULL;
@@ -235,7 +235,7 @@ static void keeps_rights(bool read_only)
     pair_finish(&p);
 }
 
-TEST(a_certificate_with_other_rights_is_not_taken_into_use)
+TEST_WITH(a_certificate_with_other_rights_is_not_taken_into_use, set_up, NULL)
 {
     keeps_rights(true);
     keeps_rights(false);
@@ -249,7 +249,7 @@ static void replace_authority(void)
     T_OK_MSG(tls_replace_ca(file("ca", ".crt"), file("ca", ".key"), &msg), &msg);
 }
 
-TEST(while_the_authority_changes_certificates_of_both_are_taken)
+TEST_WITH(while_the_authority_changes_certificates_of_both_are_taken, set_up, NULL)
 {
     struct errmsg msg;
     bool is_signed = true;
@@ -265,7 +265,7 @@ TEST(while_the_authority_changes_certificates_of_both_are_taken)
     T_ERR(ERR_EXISTS, tls_replace_ca(file("ca", ".crt"), file("ca", ".key"), &msg));
 }
 
-TEST(a_former_authority_opens_nothing)
+TEST_WITH(a_former_authority_opens_nothing, set_up, NULL)
 {
     struct errmsg msg;
     char reason[256];
@@ -277,15 +277,4 @@ TEST(a_former_authority_opens_nothing)
     T_ERR(ERR_TLS, serve_stranger(TLS1_3_VERSION, "n2", reason, sizeof(reason)));
 }
 
-#define S(fn) cmocka_unit_test_setup(fn, set_up)
-T_MAIN(S(a_key_that_others_may_read_is_refused), S(wrong_files_are_named_at_the_start),
-       S(a_new_key_is_private_from_its_creation), S(no_file_is_overwritten_or_left_half_made),
-       S(a_certificate_that_nobody_would_take_is_not_made), S(a_certificate_is_valid_for_ten_years),
-       S(a_renewed_certificate_goes_with_the_old_key),
-       S(a_renewed_ca_and_the_old_one_take_the_same_certificates),
-       S(a_certificate_of_another_ca_is_not_renewed),
-       S(new_files_are_taken_into_use_while_connections_go_on),
-       S(wrong_files_are_told_once_and_those_before_stay_in_use),
-       S(a_certificate_with_other_rights_is_not_taken_into_use),
-       S(while_the_authority_changes_certificates_of_both_are_taken),
-       S(a_former_authority_opens_nothing))
+T_MAIN()

@@ -28,7 +28,7 @@ static void adopt(void)
     T_OK(client_adopt(successor, &second));
 }
 
-TEST(the_session_and_its_numbers_go_on)
+TEST_WITH(the_session_and_its_numbers_go_on, set_up, tear_down_both)
 {
     adopt();
     T_OK(put_key(successor, 0, NULL));
@@ -37,7 +37,8 @@ TEST(the_session_and_its_numbers_go_on)
     assert_int_equal(fake_executed(x.fake), 2);
 }
 
-TEST(an_unanswered_write_is_acknowledged_so_that_it_cannot_be_applied_later)
+TEST_WITH(an_unanswered_write_is_acknowledged_so_that_it_cannot_be_applied_later, set_up,
+          tear_down_both)
 {
     struct txn t CLEANUP(txn_finish) = {0};
     fake_script(x.fake, 1, HOLD, 0);
@@ -52,7 +53,8 @@ TEST(an_unanswered_write_is_acknowledged_so_that_it_cannot_be_applied_later)
     (void)!txn_wait(x.client, &t, 0, NULL);
 }
 
-TEST(a_session_that_has_ended_is_lost_and_leaves_nothing_in_the_journal)
+TEST_WITH(a_session_that_has_ended_is_lost_and_leaves_nothing_in_the_journal, set_up,
+          tear_down_both)
 {
     first.shards[1].epoch = 5;
     fake_expire(x.fake);
@@ -63,7 +65,4 @@ TEST(a_session_that_has_ended_is_lost_and_leaves_nothing_in_the_journal)
     assert_int_equal(second.shards[1].epoch, 0);
 }
 
-#define FIXED(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down_both)
-T_MAIN(FIXED(the_session_and_its_numbers_go_on),
-       FIXED(an_unanswered_write_is_acknowledged_so_that_it_cannot_be_applied_later),
-       FIXED(a_session_that_has_ended_is_lost_and_leaves_nothing_in_the_journal))
+T_MAIN()

@@ -39,7 +39,7 @@ static struct fake_seen last(void)
     return fake_seen(x.fake, MSG_txn, fake_count(x.fake, MSG_txn) - 1);
 }
 
-TEST(a_read_and_a_write_that_meet_a_delegation_are_sent_again)
+TEST_WITH(a_read_and_a_write_that_meet_a_delegation_are_sent_again, one_with_session, tear_down)
 {
     fake_script(x.fake, 1, STATUS, ERR_DELEGATED);
     T_OK(get_key(x.client, 0, NULL));
@@ -48,7 +48,7 @@ TEST(a_read_and_a_write_that_meet_a_delegation_are_sent_again)
     assert_int_equal(last().seq, 2);
 }
 
-TEST(a_speculative_read_that_meets_a_delegation_is_busy)
+TEST_WITH(a_speculative_read_that_meets_a_delegation_is_busy, one_with_session, tear_down)
 {
     struct txn t CLEANUP(txn_finish) = {.speculative = true};
     txn_get(&t, a_key());
@@ -57,7 +57,8 @@ TEST(a_speculative_read_that_meets_a_delegation_is_busy)
     assert_int_equal(last().acked_below, READ_SPECULATIVE);
 }
 
-TEST(a_write_that_waits_for_a_delegation_gives_up_its_place_in_the_window)
+TEST_WITH(a_write_that_waits_for_a_delegation_gives_up_its_place_in_the_window, one_with_session,
+          tear_down)
 {
     struct txn t CLEANUP(txn_finish) = {0};
     txn_put(&t, a_key(), bytes_str("waits"));
@@ -71,7 +72,7 @@ TEST(a_write_that_waits_for_a_delegation_gives_up_its_place_in_the_window)
     assert_int_equal(last().acked_below, last().seq);
 }
 
-TEST(reads_name_the_session_once_it_has_sent_a_take)
+TEST_WITH(reads_name_the_session_once_it_has_sent_a_take, one_with_session, tear_down)
 {
     T_OK(get_key(x.client, 0, NULL));
     assert_int_equal(last().client, 0);
@@ -81,7 +82,7 @@ TEST(reads_name_the_session_once_it_has_sent_a_take)
     assert_int_equal(last().seq, 0); /* it asks for no promise */
 }
 
-TEST(a_batch_waits_for_space)
+TEST_WITH(a_batch_waits_for_space, one_with_session, tear_down)
 {
     fake_script(x.fake, 1, STATUS, ERR_NO_SPACE);
     T_OK(batch());
@@ -99,7 +100,8 @@ static void *put_slowly(void *go)
     return GINT_TO_POINTER(rc < 0 ? rc : txn_wait(x.client, &t, 0, NULL));
 }
 
-TEST(other_writes_of_a_holder_leave_places_in_the_window_to_its_batches)
+TEST_WITH(other_writes_of_a_holder_leave_places_in_the_window_to_its_batches, one_with_session,
+          tear_down)
 {
     sem_t go;
     pthread_t thread;
@@ -119,9 +121,4 @@ TEST(other_writes_of_a_holder_leave_places_in_the_window_to_its_batches)
     assert_null(rc);
 }
 
-#define S(fn) cmocka_unit_test_setup_teardown(fn, one_with_session, tear_down)
-T_MAIN(S(a_read_and_a_write_that_meet_a_delegation_are_sent_again),
-       S(a_speculative_read_that_meets_a_delegation_is_busy),
-       S(a_write_that_waits_for_a_delegation_gives_up_its_place_in_the_window),
-       S(reads_name_the_session_once_it_has_sent_a_take), S(a_batch_waits_for_space),
-       S(other_writes_of_a_holder_leave_places_in_the_window_to_its_batches))
+T_MAIN()

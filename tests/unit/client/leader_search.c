@@ -69,7 +69,7 @@ static unsigned copies(void)
     return n;
 }
 
-TEST(a_large_write_is_sent_again_only_when_its_group_has_a_leader)
+TEST_WITH(a_large_write_is_sent_again_only_when_its_group_has_a_leader, two_groups, tear_down)
 {
     fake_lead_group(x.fake, 1, 0);
     start_and_await_refusals();
@@ -78,7 +78,7 @@ TEST(a_large_write_is_sent_again_only_when_its_group_has_a_leader)
     assert_int_equal(copies(), 2);
 }
 
-TEST(a_large_write_is_sent_again_only_when_its_shard_has_arrived)
+TEST_WITH(a_large_write_is_sent_again_only_when_its_shard_has_arrived, two_groups, tear_down)
 {
     fake_lead_group(x.fake, 2, 3);
     fake_freeze(x.fake, SHARD, 2);
@@ -88,7 +88,7 @@ TEST(a_large_write_is_sent_again_only_when_its_shard_has_arrived)
     assert_int_equal(copies(), 2);
 }
 
-TEST(a_large_write_follows_a_redirect_without_a_search)
+TEST_WITH(a_large_write_follows_a_redirect_without_a_search, two_groups, tear_down)
 {
     unsigned before = fake_count(x.fake, MSG_txn);
     fake_lead_group(x.fake, 1, 1);
@@ -96,7 +96,7 @@ TEST(a_large_write_follows_a_redirect_without_a_search)
     assert_int_equal(fake_count(x.fake, MSG_txn), before + 2);
 }
 
-TEST(a_large_write_whose_reply_was_lost_is_executed_once)
+TEST_WITH(a_large_write_whose_reply_was_lost_is_executed_once, two_groups, tear_down)
 {
     fake_script(x.fake, 2, EXECUTE_HANG_UP, 0);
     fake_script(x.fake, 2, HANG_UP, 0); /* the first failure is put down to an idle connection */
@@ -104,7 +104,7 @@ TEST(a_large_write_whose_reply_was_lost_is_executed_once)
     assert_int_equal(fake_executed(x.fake), 2);
 }
 
-TEST(a_follower_that_serves_reads_does_not_end_the_search)
+TEST_WITH(a_follower_that_serves_reads_does_not_end_the_search, two_groups, tear_down)
 {
     client_destroy(x.client);
     fixture_init_any(&x, x.fake);
@@ -115,7 +115,7 @@ TEST(a_follower_that_serves_reads_does_not_end_the_search)
 }
 
 /* Such a replica refuses reads, and names itself as the leader. */
-TEST(a_lone_replica_with_a_full_disk_gets_the_write_and_can_refuse_it)
+TEST_WITH(a_lone_replica_with_a_full_disk_gets_the_write_and_can_refuse_it, two_groups, tear_down)
 {
     fake_lead_group(x.fake, 1, 0);
     fake_script(x.fake, 3, NOT_LEADER, 3);
@@ -123,7 +123,7 @@ TEST(a_lone_replica_with_a_full_disk_gets_the_write_and_can_refuse_it)
     T_ERR(ERR_NO_SPACE, put_large(5000));
 }
 
-TEST(a_search_that_times_out_does_not_fail_the_write)
+TEST_WITH(a_search_that_times_out_does_not_fail_the_write, two_groups, tear_down)
 {
     fake_lead_group(x.fake, 1, 0);
     start_and_await_refusals();
@@ -136,13 +136,14 @@ TEST(a_search_that_times_out_does_not_fail_the_write)
     T_OK(join_writer());
 }
 
-TEST(the_callers_deadline_ends_the_search)
+TEST_WITH(the_callers_deadline_ends_the_search, two_groups, tear_down)
 {
     fake_lead_group(x.fake, 1, 0);
     T_ERR(ERR_TIMEOUT, put_large(100));
 }
 
-TEST(a_write_that_is_cancelled_during_the_search_is_completed_by_the_keeper)
+TEST_WITH(a_write_that_is_cancelled_during_the_search_is_completed_by_the_keeper, two_groups,
+          tear_down)
 {
     fake_lead_group(x.fake, 1, 0);
     start_and_await_refusals();
@@ -152,7 +153,7 @@ TEST(a_write_that_is_cancelled_during_the_search_is_completed_by_the_keeper)
     T_EVENTUALLY(fake_executed(x.fake) == 2);
 }
 
-TEST(the_keeper_leaves_a_hung_node_at_which_the_search_was_cancelled)
+TEST_WITH(the_keeper_leaves_a_hung_node_at_which_the_search_was_cancelled, two_groups, tear_down)
 {
     unsigned before = fake_count(x.fake, MSG_txn);
     fake_lead_group(x.fake, 1, 0);
@@ -167,7 +168,7 @@ TEST(the_keeper_leaves_a_hung_node_at_which_the_search_was_cancelled)
     fake_hang(x.fake, 3, false);
 }
 
-TEST(writes_that_were_started_together_follow_the_one_that_has_searched)
+TEST_WITH(writes_that_were_started_together_follow_the_one_that_has_searched, two_groups, tear_down)
 {
     struct txn t[4] = {0};
     fake_stop(x.fake, 2);
@@ -187,7 +188,7 @@ TEST(writes_that_were_started_together_follow_the_one_that_has_searched)
     }
 }
 
-TEST(a_leader_that_is_too_busy_for_the_read_gets_the_write)
+TEST_WITH(a_leader_that_is_too_busy_for_the_read_gets_the_write, two_groups, tear_down)
 {
     unsigned before = fake_count(x.fake, MSG_txn);
     fake_script(x.fake, 2, NOT_LEADER, 0);
@@ -197,7 +198,8 @@ TEST(a_leader_that_is_too_busy_for_the_read_gets_the_write)
     assert_int_equal(fake_count(x.fake, MSG_txn), before + 3);
 }
 
-TEST(a_quick_read_does_not_shorten_the_attempts_at_a_node_with_slow_writes)
+TEST_WITH(a_quick_read_does_not_shorten_the_attempts_at_a_node_with_slow_writes, two_groups,
+          tear_down)
 {
     struct slowness *n3 = &x.client->nodes[pool_find(x.client, 3)].slowness;
     slowness_timed_out(n3, ATTEMPT_MS);
@@ -213,16 +215,4 @@ TEST(a_quick_read_does_not_shorten_the_attempts_at_a_node_with_slow_writes)
     assert_int_equal(limit_ms, 2 * ATTEMPT_MS);
 }
 
-#define S(fn) cmocka_unit_test_setup_teardown(fn, two_groups, tear_down)
-T_MAIN(S(a_large_write_is_sent_again_only_when_its_group_has_a_leader),
-       S(a_large_write_is_sent_again_only_when_its_shard_has_arrived),
-       S(a_large_write_follows_a_redirect_without_a_search),
-       S(a_large_write_whose_reply_was_lost_is_executed_once),
-       S(a_follower_that_serves_reads_does_not_end_the_search),
-       S(a_lone_replica_with_a_full_disk_gets_the_write_and_can_refuse_it),
-       S(a_search_that_times_out_does_not_fail_the_write), S(the_callers_deadline_ends_the_search),
-       S(a_write_that_is_cancelled_during_the_search_is_completed_by_the_keeper),
-       S(the_keeper_leaves_a_hung_node_at_which_the_search_was_cancelled),
-       S(writes_that_were_started_together_follow_the_one_that_has_searched),
-       S(a_leader_that_is_too_busy_for_the_read_gets_the_write),
-       S(a_quick_read_does_not_shorten_the_attempts_at_a_node_with_slow_writes))
+T_MAIN()

@@ -3,13 +3,13 @@
 #include "cluster/base/level.h"
 #include "tests/unit/client/setup.h"
 
-TEST(nodes_of_the_first_release_mean_level_1)
+TEST_WITH(nodes_of_the_first_release_mean_level_1, three_nodes, tear_down)
 {
     T_OK(put_key(x.client, 0, NULL));
     assert_int_equal(client_level(x.client), LEVEL_1);
 }
 
-TEST(the_level_is_in_a_nodes_hello)
+TEST_WITH(the_level_is_in_a_nodes_hello, three_nodes, tear_down)
 {
     fake_level(x.fake, 1, LEVEL_NEWEST, LEVEL_2);
     assert_int_equal(client_level(x.client), LEVEL_1);
@@ -17,7 +17,8 @@ TEST(the_level_is_in_a_nodes_hello)
     assert_int_equal(client_level(x.client), LEVEL_2);
 }
 
-TEST(a_rise_is_heard_before_the_next_answer_on_a_connection_that_is_there)
+TEST_WITH(a_rise_is_heard_before_the_next_answer_on_a_connection_that_is_there, three_nodes,
+          tear_down)
 {
     T_OK(get_key(x.client, 0, NULL));
     unsigned connections = fake_accepted(x.fake, 1);
@@ -27,7 +28,7 @@ TEST(a_rise_is_heard_before_the_next_answer_on_a_connection_that_is_there)
     assert_int_equal(fake_accepted(x.fake, 1), connections);
 }
 
-TEST(a_node_that_lags_takes_no_level_back)
+TEST_WITH(a_node_that_lags_takes_no_level_back, three_nodes, tear_down)
 {
     fake_level(x.fake, 1, LEVEL_NEWEST, LEVEL_2);
     fake_level(x.fake, 2, LEVEL_NEWEST, LEVEL_1);
@@ -37,7 +38,7 @@ TEST(a_node_that_lags_takes_no_level_back)
     assert_int_equal(client_level(x.client), LEVEL_2);
 }
 
-TEST(a_probe_waits_only_a_moment_for_a_level_that_does_not_come)
+TEST_WITH(a_probe_waits_only_a_moment_for_a_level_that_does_not_come, three_nodes, tear_down)
 {
     struct errmsg msg;
     fake_level(x.fake, 1, LEVEL_NEWEST, LEVEL_1);
@@ -46,7 +47,7 @@ TEST(a_probe_waits_only_a_moment_for_a_level_that_does_not_come)
 }
 
 /* No deadline, and yet no operation hangs. */
-TEST(a_program_that_is_too_old_for_the_cluster_gets_an_error)
+TEST_WITH(a_program_that_is_too_old_for_the_cluster_gets_an_error, three_nodes, tear_down)
 {
     struct errmsg msg;
     char want[80];
@@ -63,10 +64,4 @@ TEST(a_program_that_is_too_old_for_the_cluster_gets_an_error)
     T_CONTAINS(msg.text, want);
 }
 
-#define THREE(name) cmocka_unit_test_setup_teardown(name, three_nodes, tear_down)
-
-T_MAIN(THREE(nodes_of_the_first_release_mean_level_1), THREE(the_level_is_in_a_nodes_hello),
-       THREE(a_rise_is_heard_before_the_next_answer_on_a_connection_that_is_there),
-       THREE(a_node_that_lags_takes_no_level_back),
-       THREE(a_probe_waits_only_a_moment_for_a_level_that_does_not_come),
-       THREE(a_program_that_is_too_old_for_the_cluster_gets_an_error))
+T_MAIN()

@@ -130,7 +130,7 @@ static void begin(void)
 
 /* --- what is promised ------------------------------------------------------------------------- */
 
-TEST(a_client_that_only_reads_opens_a_session_and_is_given_promises)
+TEST_WITH(a_client_that_only_reads_opens_a_session_and_is_given_promises, set_up, end)
 {
     assert_int_equal(promised_term(), 0);
     T_EVENTUALLY(parked(0));
@@ -141,7 +141,7 @@ TEST(a_client_that_only_reads_opens_a_session_and_is_given_promises)
     assert_int_equal(last.seq, LISTENER_SEQ);
 }
 
-TEST(a_write_is_promised_too)
+TEST_WITH(a_write_is_promised_too, set_up, end)
 {
     struct txn t CLEANUP(txn_finish) = {0};
     begin();
@@ -150,14 +150,14 @@ TEST(a_write_is_promised_too)
     assert_int_equal(t.promise.term, FAKE_TERM);
 }
 
-TEST(a_read_that_keeps_nothing_asks_for_no_promise)
+TEST_WITH(a_read_that_keeps_nothing_asks_for_no_promise, set_up, end)
 {
     begin();
     T_OK(get_key(x.client, 0, NULL));
     assert_int_equal(fake_seen(x.fake, MSG_txn, fake_count(x.fake, MSG_txn) - 1).client, 0);
 }
 
-TEST(an_answer_to_a_second_attempt_promises_nothing)
+TEST_WITH(an_answer_to_a_second_attempt_promises_nothing, set_up, end)
 {
     begin();
     fake_script(x.fake, 1, STATUS, ERR_BUSY);
@@ -165,7 +165,7 @@ TEST(an_answer_to_a_second_attempt_promises_nothing)
     assert_int_equal(promised_term(), FAKE_TERM);
 }
 
-TEST(the_leader_is_asked_for_promises_though_any_node_may_answer_reads)
+TEST_WITH(the_leader_is_asked_for_promises_though_any_node_may_answer_reads, set_up_any, end)
 {
     begin();
     for (unsigned i = 0; i < 8; i++) {
@@ -175,7 +175,7 @@ TEST(the_leader_is_asked_for_promises_though_any_node_may_answer_reads)
     }
 }
 
-TEST(each_group_is_listened_to_on_its_own)
+TEST_WITH(each_group_is_listened_to_on_its_own, set_up, end)
 {
     struct promise p;
     fake_lead_group(x.fake, 2, 3);
@@ -192,7 +192,7 @@ TEST(each_group_is_listened_to_on_its_own)
 }
 
 /* So no refusal tells the client that the shard went from the one to the other. */
-TEST(a_group_is_listened_to_though_its_leader_leads_the_one_that_was_asked_too)
+TEST_WITH(a_group_is_listened_to_though_its_leader_leads_the_one_that_was_asked_too, set_up, end)
 {
     struct promise p;
     begin();
@@ -206,7 +206,7 @@ TEST(a_group_is_listened_to_though_its_leader_leads_the_one_that_was_asked_too)
     assert_int_equal(p.term, FAKE_TERM);
 }
 
-TEST(nobody_listens_in_a_cluster_of_level_1)
+TEST_WITH(nobody_listens_in_a_cluster_of_level_1, set_up_old, end)
 {
     assert_int_equal(promised_term(), 0);
     T_OK(put_key(x.client, 0, NULL));
@@ -216,7 +216,7 @@ TEST(nobody_listens_in_a_cluster_of_level_1)
 
 /* --- what the listener hears ------------------------------------------------------------------ */
 
-TEST(a_lease_counts_from_the_sending)
+TEST_WITH(a_lease_counts_from_the_sending, set_up, end)
 {
     begin();
     uint64_t parked_ns = clock_boot_ns(), before = __atomic_load_n(&ear.until_ns, __ATOMIC_ACQUIRE);
@@ -227,7 +227,7 @@ TEST(a_lease_counts_from_the_sending)
     assert_true(until_ns <= parked_ns + LISTEN_LEASE_NS);
 }
 
-TEST(what_changes_is_told_before_the_lease_and_then_acknowledged)
+TEST_WITH(what_changes_is_told_before_the_lease_and_then_acknowledged, set_up, end)
 {
     begin();
     fake_recall(x.fake, 0, bytes_str("a key of it"));
@@ -235,7 +235,7 @@ TEST(what_changes_is_told_before_the_lease_and_then_acknowledged)
     T_EVENTUALLY(parked(0) && fake_listen(x.fake, 0).done == 1);
 }
 
-TEST(what_another_leadership_promised_is_forgotten)
+TEST_WITH(what_another_leadership_promised_is_forgotten, set_up, end)
 {
     begin();
     fake_term(x.fake, 0, 6);
@@ -244,7 +244,7 @@ TEST(what_another_leadership_promised_is_forgotten)
     assert_int_equal(promised_term(), 6);
 }
 
-TEST(a_leader_that_steps_down_is_followed_by_the_next)
+TEST_WITH(a_leader_that_steps_down_is_followed_by_the_next, set_up, end)
 {
     begin();
     fake_lead(x.fake, 2);
@@ -253,7 +253,7 @@ TEST(a_leader_that_steps_down_is_followed_by_the_next)
     T_EVENTUALLY(heard("forget 0 0\nlease 0 6\n"));
 }
 
-TEST(a_leader_that_dies_is_followed_by_the_next)
+TEST_WITH(a_leader_that_dies_is_followed_by_the_next, set_up, end)
 {
     begin();
     fake_stop(x.fake, 1);
@@ -262,7 +262,7 @@ TEST(a_leader_that_dies_is_followed_by_the_next)
     T_EVENTUALLY(heard("forget 0 0\nlease 0 6\n"));
 }
 
-TEST(the_sessions_end_forgets_and_the_next_one_listens_anew)
+TEST_WITH(the_sessions_end_forgets_and_the_next_one_listens_anew, set_up, end)
 {
     begin();
     uint64_t first = client_session(x.client);
@@ -276,7 +276,7 @@ TEST(the_sessions_end_forgets_and_the_next_one_listens_anew)
     assert_int_not_equal(fake_listen(x.fake, 0).client, first);
 }
 
-TEST(a_client_that_is_refused_keeps_nothing)
+TEST_WITH(a_client_that_is_refused_keeps_nothing, set_up, end)
 {
     begin();
     fake_refuse(x.fake, ERR_DENIED);
@@ -286,7 +286,7 @@ TEST(a_client_that_is_refused_keeps_nothing)
     T_EVENTUALLY(heard("forget 0 0\nlease 0 5\n"));
 }
 
-TEST(a_client_that_asks_for_nothing_gives_the_lease_up_until_it_asks_again)
+TEST_WITH(a_client_that_asks_for_nothing_gives_the_lease_up_until_it_asks_again, set_up, end)
 {
     begin();
     __atomic_store_n(&x.client->groups[0].asked_ns, 1, __ATOMIC_SEQ_CST);
@@ -302,7 +302,7 @@ TEST(a_client_that_asks_for_nothing_gives_the_lease_up_until_it_asks_again)
 
 /* --- the end ---------------------------------------------------------------------------------- */
 
-TEST(destroy_says_that_it_listens_no_more)
+TEST_WITH(destroy_says_that_it_listens_no_more, set_up, end)
 {
     begin();
     client_destroy(TAKE(x.client));
@@ -310,7 +310,7 @@ TEST(destroy_says_that_it_listens_no_more)
 }
 
 /* It has no deadline of its own: a test that waits for the node never ends. */
-TEST(destroy_does_not_wait_for_a_node_that_is_silent)
+TEST_WITH(destroy_does_not_wait_for_a_node_that_is_silent, set_up, end)
 {
     begin();
     fake_hang(x.fake, 1, true);
@@ -337,19 +337,19 @@ static uint64_t named_after_renewal(bool leased)
     return named_lease(leased);
 }
 
-TEST(a_read_names_the_lease_only_if_it_may_rely_on_it)
+TEST_WITH(a_read_names_the_lease_only_if_it_may_rely_on_it, set_up_new, end)
 {
     T_EVENTUALLY(named_after_renewal(true) == FAKE_TERM);
     assert_int_equal(named_after_renewal(false), 0);
 }
 
-TEST(a_read_names_no_lease_that_has_expired)
+TEST_WITH(a_read_names_no_lease_that_has_expired, set_up_new, end)
 {
     T_EVENTUALLY(named_after_renewal(true) == FAKE_TERM);
     T_EVENTUALLY(parked(0) && named_lease(true) == 0);
 }
 
-TEST(a_read_names_no_lease_that_was_given_up)
+TEST_WITH(a_read_names_no_lease_that_was_given_up, set_up_new, end)
 {
     T_EVENTUALLY(named_after_renewal(true) == FAKE_TERM);
     fake_term(x.fake, 0, 6);
@@ -357,13 +357,13 @@ TEST(a_read_names_no_lease_that_was_given_up)
     assert_int_not_equal(named_lease(true), FAKE_TERM);
 }
 
-TEST(a_read_names_no_lease_to_nodes_that_would_not_understand)
+TEST_WITH(a_read_names_no_lease_to_nodes_that_would_not_understand, set_up, end)
 {
     begin();
     assert_int_equal(named_after_renewal(true), 0);
 }
 
-TEST(a_client_that_listens_knows_the_group_of_a_shard_that_it_has_never_used)
+TEST_WITH(a_client_that_listens_knows_the_group_of_a_shard_that_it_has_never_used, set_up_new, end)
 {
     fake_lead_group(x.fake, 2, 3);
     fake_own(x.fake, 7, 2);
@@ -379,7 +379,7 @@ static uint32_t group_after_renewal(uint16_t shard)
     return x.client->groups[client_group(x.client, shard)].gid;
 }
 
-TEST(a_client_that_finds_one_shard_moved_learns_where_the_others_went)
+TEST_WITH(a_client_that_finds_one_shard_moved_learns_where_the_others_went, set_up_new, end)
 {
     struct promise unused;
     begin();
@@ -390,26 +390,4 @@ TEST(a_client_that_finds_one_shard_moved_learns_where_the_others_went)
     T_EVENTUALLY(group_after_renewal(8) == 2);
 }
 
-#define N(fn) cmocka_unit_test_setup_teardown(fn, set_up_new, end)
-#define S(fn) cmocka_unit_test_setup_teardown(fn, set_up, end)
-T_MAIN(S(a_client_that_only_reads_opens_a_session_and_is_given_promises),
-       S(a_write_is_promised_too), S(a_read_that_keeps_nothing_asks_for_no_promise),
-       S(an_answer_to_a_second_attempt_promises_nothing), S(each_group_is_listened_to_on_its_own),
-       S(a_group_is_listened_to_though_its_leader_leads_the_one_that_was_asked_too),
-       cmocka_unit_test_setup_teardown(
-           the_leader_is_asked_for_promises_though_any_node_may_answer_reads, set_up_any, end),
-       cmocka_unit_test_setup_teardown(nobody_listens_in_a_cluster_of_level_1, set_up_old, end),
-       N(a_client_that_listens_knows_the_group_of_a_shard_that_it_has_never_used),
-       N(a_client_that_finds_one_shard_moved_learns_where_the_others_went),
-       N(a_read_names_the_lease_only_if_it_may_rely_on_it),
-       N(a_read_names_no_lease_that_has_expired), N(a_read_names_no_lease_that_was_given_up),
-       S(a_read_names_no_lease_to_nodes_that_would_not_understand),
-       S(a_lease_counts_from_the_sending),
-       S(what_changes_is_told_before_the_lease_and_then_acknowledged),
-       S(what_another_leadership_promised_is_forgotten),
-       S(a_leader_that_steps_down_is_followed_by_the_next),
-       S(a_leader_that_dies_is_followed_by_the_next),
-       S(the_sessions_end_forgets_and_the_next_one_listens_anew),
-       S(a_client_that_is_refused_keeps_nothing),
-       S(a_client_that_asks_for_nothing_gives_the_lease_up_until_it_asks_again),
-       S(destroy_says_that_it_listens_no_more), S(destroy_does_not_wait_for_a_node_that_is_silent))
+T_MAIN()

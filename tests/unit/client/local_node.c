@@ -74,7 +74,7 @@ TEST(an_address_is_local_if_this_machine_has_it)
     assert_int_equal(__real_wire_address_is_local("192.0.2.77:1", 0, NULL), 0);
 }
 
-TEST(only_bulk_reads_go_to_the_local_follower)
+TEST_WITH(only_bulk_reads_go_to_the_local_follower, NULL, tear_down)
 {
     begin("3");
     assert_int_equal(last_asked(), 3);
@@ -82,7 +82,7 @@ TEST(only_bulk_reads_go_to_the_local_follower)
     assert_int_equal(last_asked(), 1);
 }
 
-TEST(a_local_leader_is_preferred)
+TEST_WITH(a_local_leader_is_preferred, NULL, tear_down)
 {
     begin("23");
     fake_lead(x.fake, 2);
@@ -91,21 +91,21 @@ TEST(a_local_leader_is_preferred)
     assert_int_equal(last_asked(), 2);
 }
 
-TEST(another_local_node_stands_in_for_one_that_is_down)
+TEST_WITH(another_local_node_stands_in_for_one_that_is_down, NULL, tear_down)
 {
     begin("23");
     fake_stop(x.fake, 3);
     T_EVENTUALLY(follower_of(SHARD) == 2);
 }
 
-TEST(a_node_that_the_conf_lacks_is_found)
+TEST_WITH(a_node_that_the_conf_lacks_is_found, NULL, tear_down)
 {
     mount_beside(fake_create_joined(3, 2), "3");
     T_OK(client_learn_nodes(x.client, 1, NULL));
     T_EVENTUALLY(follower_of(SHARD) == 3);
 }
 
-TEST(an_error_sends_only_that_read_to_the_leader)
+TEST_WITH(an_error_sends_only_that_read_to_the_leader, NULL, tear_down)
 {
     const uint32_t errors[] = {ERR_BUSY, ERR_CORRUPT, ERR_IO, ERR_WRONG_GROUP, ERR_INVALID};
     begin("3");
@@ -116,7 +116,7 @@ TEST(an_error_sends_only_that_read_to_the_leader)
     }
 }
 
-TEST(a_missing_replica_excludes_only_its_group_until_it_is_there)
+TEST_WITH(a_missing_replica_excludes_only_its_group_until_it_is_there, NULL, tear_down)
 {
     begin("3");
     fake_script(x.fake, 3, NOT_LEADER, 0);
@@ -126,7 +126,7 @@ TEST(a_missing_replica_excludes_only_its_group_until_it_is_there)
     T_EVENTUALLY(follower_of(OTHER_SHARD) == 3);
 }
 
-TEST(a_hung_node_gets_one_read_and_then_none_until_it_answers)
+TEST_WITH(a_hung_node_gets_one_read_and_then_none_until_it_answers, NULL, tear_down)
 {
     begin("3");
     fake_hang(x.fake, 3, true);
@@ -139,7 +139,7 @@ TEST(a_hung_node_gets_one_read_and_then_none_until_it_answers)
     T_EVENTUALLY(follower_of(SHARD) == 3);
 }
 
-TEST(a_restarted_node_is_used_again)
+TEST_WITH(a_restarted_node_is_used_again, NULL, tear_down)
 {
     begin("3");
     fake_restart(x.fake, 3);
@@ -160,21 +160,21 @@ static int wait_for_overtaken(unsigned ms, unsigned deadline_ms)
     return txn_wait(x.client, &t, deadline_ms, NULL);
 }
 
-TEST(a_read_stays_at_a_busy_node)
+TEST_WITH(a_read_stays_at_a_busy_node, NULL, tear_down)
 {
     begin("3");
     assert_int_equal(wait_for_overtaken(1100, 200), -ERR_TIMEOUT);
     assert_int_equal(follower_of(SHARD), 3);
 }
 
-TEST(a_read_that_is_overtaken_for_too_long_goes_to_the_leader)
+TEST_WITH(a_read_that_is_overtaken_for_too_long_goes_to_the_leader, NULL, tear_down)
 {
     begin("3");
     T_OK(wait_for_overtaken(3000, 0));
     assert_int_equal(last_asked(), 1);
 }
 
-TEST(a_read_outlasts_a_short_lag)
+TEST_WITH(a_read_outlasts_a_short_lag, NULL, tear_down)
 {
     struct txn t CLEANUP(txn_finish) = {0};
     begin("3");
@@ -184,7 +184,7 @@ TEST(a_read_outlasts_a_short_lag)
     assert_int_equal(last_asked(), 3);
 }
 
-TEST(read_from_leader_turns_it_off)
+TEST_WITH(read_from_leader_turns_it_off, NULL, tear_down)
 {
     struct fake *f = fake_create(3);
     g_autofree char *text = NULL;
@@ -196,12 +196,4 @@ TEST(read_from_leader_turns_it_off)
     assert_int_equal(follower_of(SHARD), 0);
 }
 
-#define S(fn) cmocka_unit_test_teardown(fn, tear_down)
-T_MAIN(T(an_address_is_local_if_this_machine_has_it), S(only_bulk_reads_go_to_the_local_follower),
-       S(a_local_leader_is_preferred), S(another_local_node_stands_in_for_one_that_is_down),
-       S(a_node_that_the_conf_lacks_is_found), S(an_error_sends_only_that_read_to_the_leader),
-       S(a_missing_replica_excludes_only_its_group_until_it_is_there),
-       S(a_hung_node_gets_one_read_and_then_none_until_it_answers),
-       S(a_restarted_node_is_used_again), S(a_read_stays_at_a_busy_node),
-       S(a_read_that_is_overtaken_for_too_long_goes_to_the_leader), S(a_read_outlasts_a_short_lag),
-       S(read_from_leader_turns_it_off))
+T_MAIN()

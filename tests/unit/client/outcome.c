@@ -18,32 +18,28 @@ static int outcome_of(enum fake_step step, const unsigned *statuses, size_t n)
     outcome_of(step, (const unsigned[]){__VA_ARGS__},                                              \
                sizeof((const unsigned[]){__VA_ARGS__}) / sizeof(unsigned))
 
-TEST(a_stored_success_is_delivered_once_the_owner_knows_of_the_time_out)
+TEST_WITH(a_stored_success_is_delivered_once_the_owner_knows_of_the_time_out, one_node, tear_down)
 {
     T_OK(OUTCOME(STATUS_REPLY, ERR_NO_SESSION, 0, 0, 0));
     assert_int_equal(fake_count(x.fake, MSG_txn), 0);
 }
 
-TEST(a_missing_result_or_a_stored_failure_has_changed_nothing)
+TEST_WITH(a_missing_result_or_a_stored_failure_has_changed_nothing, one_node, tear_down)
 {
     T_ERR(ERR_NOT_FOUND, OUTCOME(STATUS, ERR_NOT_FOUND, 0));
     T_ERR(ERR_NOT_FOUND, OUTCOME(STATUS_REPLY, ERR_FAILED, 0));
 }
 
-TEST(no_answer_counts_unless_group_0_retains_the_session_afterwards)
+TEST_WITH(no_answer_counts_unless_group_0_retains_the_session_afterwards, one_node, tear_down)
 {
     T_ERR(ERR_NO_SESSION, OUTCOME(STATUS, ERR_NOT_FOUND, ERR_NO_SESSION));
     T_ERR(ERR_NO_SESSION, OUTCOME(STATUS_REPLY, 0, ERR_NO_SESSION));
 }
 
-TEST(a_released_or_damaged_result_is_unknown)
+TEST_WITH(a_released_or_damaged_result_is_unknown, one_node, tear_down)
 {
     T_ERR(ERR_NO_SESSION, OUTCOME(STATUS, ERR_STALE, 0));
     T_ERR(ERR_NO_SESSION, OUTCOME(STATUS, ERR_CORRUPT, 0));
 }
 
-#define S(fn) cmocka_unit_test_setup_teardown(fn, one_node, tear_down)
-T_MAIN(S(a_stored_success_is_delivered_once_the_owner_knows_of_the_time_out),
-       S(a_missing_result_or_a_stored_failure_has_changed_nothing),
-       S(no_answer_counts_unless_group_0_retains_the_session_afterwards),
-       S(a_released_or_damaged_result_is_unknown))
+T_MAIN()

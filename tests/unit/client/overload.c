@@ -36,7 +36,7 @@ static struct client_call *brief_call(void)
     return call;
 }
 
-TEST(a_handshake_that_times_out_is_continued_by_the_next_call)
+TEST_WITH(a_handshake_that_times_out_is_continued_by_the_next_call, NULL, tear_down)
 {
     fixture_init(&x, fake_create_tls(1));
     read_in_vain();
@@ -44,7 +44,7 @@ TEST(a_handshake_that_times_out_is_continued_by_the_next_call)
     assert_int_equal(fake_accepted(x.fake, 1), 1);
 }
 
-TEST(a_call_that_times_out_leaves_its_connection_open)
+TEST_WITH(a_call_that_times_out_leaves_its_connection_open, NULL, tear_down)
 {
     connect_to(fake_create_tls(1));
     read_in_vain();
@@ -52,7 +52,7 @@ TEST(a_call_that_times_out_leaves_its_connection_open)
     assert_int_equal(fake_accepted(x.fake, 1), 1);
 }
 
-TEST(a_silent_connection_gets_one_ping_and_no_more_requests)
+TEST_WITH(a_silent_connection_gets_one_ping_and_no_more_requests, NULL, tear_down)
 {
     connect_to(fake_create(1));
     read_in_vain();
@@ -61,7 +61,7 @@ TEST(a_silent_connection_gets_one_ping_and_no_more_requests)
     assert_int_equal(fake_count(x.fake, MSG_locate), 1);
 }
 
-TEST(a_parked_connection_of_a_restarted_node_is_replaced)
+TEST_WITH(a_parked_connection_of_a_restarted_node_is_replaced, NULL, tear_down)
 {
     connect_to(fake_create_tls(1));
     read_in_vain();
@@ -69,7 +69,7 @@ TEST(a_parked_connection_of_a_restarted_node_is_replaced)
     T_OK(client_learn_nodes(x.client, 1, NULL));
 }
 
-TEST(late_replies_reach_no_other_call_and_use_up_no_connection)
+TEST_WITH(late_replies_reach_no_other_call_and_use_up_no_connection, NULL, tear_down)
 {
     connect_to(fake_create(1));
     for (unsigned i = 0; i < 2 * MUX_CALLS_MAX; i++) {
@@ -83,7 +83,7 @@ TEST(late_replies_reach_no_other_call_and_use_up_no_connection)
     assert_int_equal(fake_accepted(x.fake, 1), 1);
 }
 
-TEST(a_small_call_does_not_wait_behind_the_late_reply_to_a_large_one)
+TEST_WITH(a_small_call_does_not_wait_behind_the_late_reply_to_a_large_one, NULL, tear_down)
 {
     connect_to(fake_create(1));
     struct client_call *call = brief_call();
@@ -94,7 +94,7 @@ TEST(a_small_call_does_not_wait_behind_the_late_reply_to_a_large_one)
     assert_int_equal(fake_accepted(x.fake, 1), 2);
 }
 
-TEST(a_write_that_is_repeated_on_its_connection_is_executed_once)
+TEST_WITH(a_write_that_is_repeated_on_its_connection_is_executed_once, NULL, tear_down)
 {
     connect_to(fake_create(1));
     T_OK(put_key(x.client, 0, NULL));
@@ -106,7 +106,7 @@ TEST(a_write_that_is_repeated_on_its_connection_is_executed_once)
     assert_int_equal(fake_accepted(x.fake, 1), 1);
 }
 
-TEST(each_attempt_waits_twice_as_long_as_the_one_before)
+TEST_WITH(each_attempt_waits_twice_as_long_as_the_one_before, NULL, tear_down)
 {
     connect_to(fake_create(1));
     for (unsigned i = 0; i < 32; i++)
@@ -116,7 +116,7 @@ TEST(each_attempt_waits_twice_as_long_as_the_one_before)
     assert_in_range(fake_count(x.fake, MSG_session_list), 0, 5);
 }
 
-TEST(quick_replies_shorten_the_deadline_again)
+TEST_WITH(quick_replies_shorten_the_deadline_again, NULL, tear_down)
 {
     connect_to(fake_create(1));
     struct slowness *s = &x.client->nodes[0].slowness;
@@ -125,7 +125,7 @@ TEST(quick_replies_shorten_the_deadline_again)
                  slowness_deadline_ms(s, ATTEMPT_MS) == ATTEMPT_MS);
 }
 
-TEST(a_slow_leader_that_is_replaced_is_left_before_the_long_deadline)
+TEST_WITH(a_slow_leader_that_is_replaced_is_left_before_the_long_deadline, NULL, tear_down)
 {
     connect_to(fake_create(3));
     slowness_timed_out(&x.client->nodes[0].slowness, SLOW_DEADLINE_MAX_MS);
@@ -137,8 +137,7 @@ TEST(a_slow_leader_that_is_replaced_is_left_before_the_long_deadline)
     assert_int_equal(call->failed & 1, 0);
 }
 
-#define S(fn) cmocka_unit_test_teardown(fn, tear_down)
-TEST(a_start_that_gives_up_on_a_silent_node_leaves_the_request_to_the_wait)
+TEST_WITH(a_start_that_gives_up_on_a_silent_node_leaves_the_request_to_the_wait, NULL, tear_down)
 {
     struct txn t CLEANUP(txn_finish) = {.start_ms = BRIEF_MS};
     fixture_init(&x, fake_create_tls(1));
@@ -150,14 +149,4 @@ TEST(a_start_that_gives_up_on_a_silent_node_leaves_the_request_to_the_wait)
     assert_int_equal(fake_count(x.fake, MSG_txn), 1);
 }
 
-T_MAIN(S(a_start_that_gives_up_on_a_silent_node_leaves_the_request_to_the_wait),
-       S(a_handshake_that_times_out_is_continued_by_the_next_call),
-       S(a_call_that_times_out_leaves_its_connection_open),
-       S(a_silent_connection_gets_one_ping_and_no_more_requests),
-       S(a_parked_connection_of_a_restarted_node_is_replaced),
-       S(late_replies_reach_no_other_call_and_use_up_no_connection),
-       S(a_small_call_does_not_wait_behind_the_late_reply_to_a_large_one),
-       S(a_write_that_is_repeated_on_its_connection_is_executed_once),
-       S(each_attempt_waits_twice_as_long_as_the_one_before),
-       S(quick_replies_shorten_the_deadline_again),
-       S(a_slow_leader_that_is_replaced_is_left_before_the_long_deadline))
+T_MAIN()

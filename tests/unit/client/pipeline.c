@@ -90,33 +90,33 @@ static void expect_others_to_pass(unsigned n_started)
     assert_int_equal(fake_executed(x.fake), before + writer.n + n_others);
 }
 
-TEST(a_wait_for_a_leader_holds_up_no_other_shard)
+TEST_WITH(a_wait_for_a_leader_holds_up_no_other_shard, two_groups, tear_down)
 {
     fake_lead_group(x.fake, 2, 0);
     expect_others_to_pass(2);
 }
 
-TEST(a_wait_for_a_silent_node_holds_up_no_other_shard)
+TEST_WITH(a_wait_for_a_silent_node_holds_up_no_other_shard, two_groups, tear_down)
 {
     fake_hang(x.fake, 3, true);
     expect_others_to_pass(2);
 }
 
-TEST(a_started_write_follows_a_new_leader_during_the_wait)
+TEST_WITH(a_started_write_follows_a_new_leader_during_the_wait, two_groups, tear_down)
 {
     fake_lead_group(x.fake, 2, 0);
     fake_lead_group(x.fake, 1, 1);
     expect_others_to_pass(2);
 }
 
-TEST(a_started_write_whose_reply_is_lost_is_sent_again_during_the_wait)
+TEST_WITH(a_started_write_whose_reply_is_lost_is_sent_again_during_the_wait, two_groups, tear_down)
 {
     fake_hang(x.fake, 3, true);
     fake_script(x.fake, 2, EXECUTE_HANG_UP, 0);
     expect_others_to_pass(1);
 }
 
-TEST(a_started_write_leaves_a_node_that_answers_no_dial)
+TEST_WITH(a_started_write_leaves_a_node_that_answers_no_dial, two_groups, tear_down)
 {
     fake_lead_group(x.fake, 2, 0);
     fake_restart(x.fake, 2);
@@ -126,7 +126,7 @@ TEST(a_started_write_leaves_a_node_that_answers_no_dial)
     expect_others_to_pass(1);
 }
 
-TEST(further_shards_that_are_down_starve_no_healthy_one)
+TEST_WITH(further_shards_that_are_down_starve_no_healthy_one, two_groups, tear_down)
 {
     fake_lead_group(x.fake, 2, 0);
     for (unsigned shard = DOWN + 1; shard <= DOWN + 3; shard++) {
@@ -136,13 +136,13 @@ TEST(further_shards_that_are_down_starve_no_healthy_one)
     expect_others_to_pass(1);
 }
 
-TEST(started_writes_that_fill_a_window_by_themselves_are_collected)
+TEST_WITH(started_writes_that_fill_a_window_by_themselves_are_collected, two_groups, tear_down)
 {
     fake_lead_group(x.fake, 2, 0);
     expect_others_to_pass(SESSION_WINDOW);
 }
 
-TEST(started_writes_are_not_sent_again_to_the_shard_that_is_down)
+TEST_WITH(started_writes_are_not_sent_again_to_the_shard_that_is_down, two_groups, tear_down)
 {
     const unsigned first = fake_count(x.fake, MSG_txn), n_more = SESSION_WINDOW / 2;
     const uint64_t awaited = fake_seen(x.fake, MSG_txn, first - 1).seq + 1;
@@ -157,12 +157,4 @@ TEST(started_writes_are_not_sent_again_to_the_shard_that_is_down)
     assert_int_equal(copies, n_more);
 }
 
-#define S(fn) cmocka_unit_test_setup_teardown(fn, two_groups, tear_down)
-T_MAIN(S(a_wait_for_a_leader_holds_up_no_other_shard),
-       S(a_wait_for_a_silent_node_holds_up_no_other_shard),
-       S(a_started_write_follows_a_new_leader_during_the_wait),
-       S(a_started_write_whose_reply_is_lost_is_sent_again_during_the_wait),
-       S(a_started_write_leaves_a_node_that_answers_no_dial),
-       S(further_shards_that_are_down_starve_no_healthy_one),
-       S(started_writes_that_fill_a_window_by_themselves_are_collected),
-       S(started_writes_are_not_sent_again_to_the_shard_that_is_down))
+T_MAIN()

@@ -52,24 +52,25 @@ static bool advances_on_its_way_to(uint32_t node, unsigned refusals)
     return has_advanced;
 }
 
-TEST(a_write_advances_while_its_bytes_move)
+TEST_WITH(a_write_advances_while_its_bytes_move, set_up, tear_down)
 {
     assert_true(advances_on_its_way_to(1, 0));
 }
 
-TEST(a_write_advances_on_its_way_to_a_new_leader)
+TEST_WITH(a_write_advances_on_its_way_to_a_new_leader, set_up, tear_down)
 {
     fake_lead(x.fake, 2);
     assert_true(advances_on_its_way_to(2, 1));
 }
 
-TEST(a_write_that_a_node_has_refused_does_not_advance_on_its_way_there_again)
+TEST_WITH(a_write_that_a_node_has_refused_does_not_advance_on_its_way_there_again, set_up,
+          tear_down)
 {
     fake_script(x.fake, 1, STATUS, ERR_BUSY);
     assert_false(advances_on_its_way_to(1, 1));
 }
 
-TEST(a_write_advances_after_its_connections_have_broken)
+TEST_WITH(a_write_advances_after_its_connections_have_broken, set_up, tear_down)
 {
     fake_script(x.fake, 1, HANG_UP, 0); /* of an old connection, which is no failure of the node */
     fake_script(x.fake, 1, HANG_UP, 0);
@@ -86,21 +87,16 @@ static int ask_held_node(void)
     return client_ask_node(x.client, 1, MSG_node_status, bytes_of("", 1), 50, &type, &reply);
 }
 
-TEST(a_question_outlasts_its_time_out_while_its_bytes_move)
+TEST_WITH(a_question_outlasts_its_time_out_while_its_bytes_move, set_up, tear_down)
 {
     arrivals = 0;
     T_OK(ask_held_node());
 }
 
-TEST(a_question_times_out_if_no_bytes_move)
+TEST_WITH(a_question_times_out_if_no_bytes_move, set_up, tear_down)
 {
     arrivals = UINT_MAX;
     T_ERR(ERR_TIMEOUT, ask_held_node());
 }
 
-#define S(fn) cmocka_unit_test_setup_teardown(fn, set_up, tear_down)
-T_MAIN(S(a_write_advances_while_its_bytes_move), S(a_write_advances_on_its_way_to_a_new_leader),
-       S(a_write_advances_after_its_connections_have_broken),
-       S(a_write_that_a_node_has_refused_does_not_advance_on_its_way_there_again),
-       S(a_question_outlasts_its_time_out_while_its_bytes_move),
-       S(a_question_times_out_if_no_bytes_move))
+T_MAIN()

@@ -598,21 +598,4 @@ TEST(a_half_copied_shard_keeps_its_complete_values_and_no_snapshot)
     cluster_destroy(c);
 }
 
-T_MAIN(T(all_that_one_node_has_is_served_again), T(sessions_of_before_are_over_at_once),
-       T(no_mount_gets_a_number_that_was_given_before),
-       T(a_shard_that_was_moving_is_served_by_somebody),
-       T(a_store_that_was_put_aside_is_used_if_there_is_no_other),
-       T(a_store_that_was_put_aside_is_not_used_beside_one_that_is_as_new),
-       T(a_store_that_was_put_aside_is_used_if_the_log_cannot_fill_an_empty_one),
-       T(a_store_that_was_put_aside_and_does_not_open_stops_no_rescue),
-       T(a_shard_is_found_though_group_0_has_not_heard_of_its_move),
-       T(a_shard_is_found_with_its_old_group_though_only_group_0_has_heard_of_its_move),
-       T(a_shard_can_move_though_group_0_has_not_heard_that_it_went_and_came_back),
-       T(a_whole_copy_is_newer_than_an_old_group_that_was_still_giving), T(what_was_prepared_ends),
-       T(what_was_prepared_writes_nothing_to_a_shard_that_has_gone),
-       T(a_group_that_is_lost_begins_again_without_files),
-       T(the_old_directory_can_still_be_started),
-       T(a_snapshot_is_complete_after_a_rescue_in_the_middle_of_a_move),
-       T(a_snapshot_that_lacks_a_mark_is_removed_and_the_others_stay),
-       T(a_mark_that_group_0_has_not_heard_of_is_not_taken_for_a_new_snapshot),
-       T(a_half_copied_shard_keeps_its_complete_values_and_no_snapshot))
+T_MAIN()

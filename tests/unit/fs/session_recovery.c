@@ -470,20 +470,4 @@ TEST(a_process_that_is_not_fenced_follows_a_session_that_ends_unregistered)
     end();
 }
 
-T_MAIN(T(buffers_and_locks_outlive_a_time_out), T(delegated_locks_come_back_as_the_mount_had_them),
-       T(an_eviction_is_a_fence), T(below_level_8_a_time_out_is_a_fence),
-       T(a_rival_that_takes_or_tests_a_lock_or_replaces_its_file_costs_all_buffers),
-       T(a_file_that_has_lost_its_lock_works_again_after_its_last_close),
-       T(a_lock_that_does_not_conflict_is_harmless), T(a_lock_that_was_released_is_not_missed),
-       T(a_change_of_one_buffered_file_costs_all_buffers_even_after_a_stat),
-       T(a_file_without_a_name_is_lost_by_itself),
-       T(a_locked_file_that_never_had_a_name_is_lost_by_itself),
-       T(the_sleeper_is_fenced_if_two_mounts_lock_an_unlinked_tmpfile),
-       T(appends_that_were_never_sent_follow_those_of_another_mount),
-       T(calls_that_wait_during_the_outage_succeed),
-       T(a_program_that_waits_for_a_lock_has_lost_none_and_waits_on),
-       T(a_session_that_ends_during_the_recovery_is_recovered_too_unless_it_is_evicted),
-       T(an_unlock_whose_answer_comes_too_late_loses_nothing),
-       T(numbered_appends_over_many_sessions_are_each_there_once_or_reported),
-       T(a_change_in_progress_goes_on_only_if_its_process_keeps_its_lock),
-       T(a_process_that_is_not_fenced_follows_a_session_that_ends_unregistered))
+T_MAIN()

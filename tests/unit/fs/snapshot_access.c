@@ -186,11 +186,4 @@ TEST(a_directory_that_has_moved_to_another_subtree_there_does_not)
     end();
 }
 
-T_MAIN(T(a_directory_that_has_left_an_open_home_is_open_to_all),
-       T(a_directory_that_has_left_a_closed_home_stays_closed),
-       T(a_capability_opens_a_closed_home_and_uid_0_does_not),
-       T(opening_a_home_does_not_open_its_past),
-       T(a_new_owner_cannot_open_the_past_by_closing_the_home), T(the_groups_of_then_count),
-       T(an_acl_that_closed_the_home_then_counts), T(an_acl_that_opened_the_home_then_counts),
-       T(a_subtree_below_a_directory_that_is_still_closed_keeps_its_past),
-       T(a_directory_that_has_moved_to_another_subtree_there_does_not))
+T_MAIN()

@@ -170,11 +170,4 @@ TEST(it_finds_more_changed_inodes_than_one_reply_lists)
     pair_end(&p);
 }
 
-T_MAIN(T(it_lists_new_removed_and_changed_paths_in_either_direction),
-       T(a_file_that_changed_shows_under_each_of_its_links),
-       T(names_that_lead_to_other_inodes_are_compared_by_path),
-       T(a_directory_changes_with_its_permissions_and_not_with_its_entries),
-       T(it_shows_no_name_of_a_directory_that_is_unreadable_in_either_snapshot),
-       T(a_snapshot_without_the_directory_counts_as_empty),
-       T(a_removed_snapshot_is_stale_and_not_empty), T(unchanged_files_cost_no_requests),
-       T(it_finds_more_changed_inodes_than_one_reply_lists))
+T_MAIN()

@@ -297,15 +297,4 @@ TEST(threads_share_volumes_that_are_opened_and_closed_meanwhile)
     pair_end(&p);
 }
 
-T_MAIN(T(each_snapshot_keeps_the_contents_of_its_time),
-       T(a_snapshot_has_what_its_mount_had_only_buffered), T(a_snapshot_refuses_changes),
-       T(reading_a_snapshot_leaves_the_session_of_its_mount_alone),
-       T(a_snapshot_that_another_mount_removed_is_stale_and_never_zeros),
-       T(a_name_that_is_used_again_leads_to_the_new_snapshot),
-       T(a_new_snapshot_of_another_mount_is_found_at_once),
-       T(the_time_of_the_last_change_is_cached_only_while_names_are_looked_up),
-       T(a_directory_lists_the_snapshots_that_have_it_except_those_of_jobs),
-       T(each_reason_to_refuse_a_snapshot_has_its_errno),
-       T(a_walk_of_a_snapshot_needs_no_more_requests_than_a_live_one_and_the_second_none),
-       T(the_caches_of_all_snapshots_share_one_limit),
-       T(threads_share_volumes_that_are_opened_and_closed_meanwhile))
+T_MAIN()

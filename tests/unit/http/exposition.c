@@ -18,7 +18,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-TEST(a_metric_has_its_help_type_and_values)
+TEST_WITH(a_metric_has_its_help_type_and_values, set_up, tear_down)
 {
     struct exposition e = {.out = text};
     expose(&e, "raftfs_log_bytes", GAUGE, "Size of the log.");
@@ -33,14 +33,14 @@ TEST(a_metric_has_its_help_type_and_values)
                                    "raftfs_sent_total{kind=\"append\",node=\"n2\"} 7\n");
 }
 
-TEST(no_text_leaves_its_label)
+TEST_WITH(no_text_leaves_its_label, set_up, tear_down)
 {
     struct exposition e = {.out = text, .name = "m"};
     expose_value(&e, 1, "name", "a\"} 9\nm{b=\"\\\xff", NULL);
     assert_string_equal(text->str, "m{name=\"a\\\"} 9\\nm{b=\\\"\\\\\xef\xbf\xbd\"} 1\n");
 }
 
-TEST(a_histogram_counts_each_time_in_all_longer_bounds)
+TEST_WITH(a_histogram_counts_each_time_in_all_longer_bounds, set_up, tear_down)
 {
     struct exposition e = {.out = text, .name = "t"};
     struct histogram h = {0};
@@ -57,6 +57,4 @@ TEST(a_histogram_counts_each_time_in_all_longer_bounds)
                           "t_count{op=\"read\"} 6\n");
 }
 
-#define S(fn) cmocka_unit_test_setup_teardown(fn, set_up, tear_down)
-T_MAIN(S(a_metric_has_its_help_type_and_values), S(no_text_leaves_its_label),
-       S(a_histogram_counts_each_time_in_all_longer_bounds))
+T_MAIN()

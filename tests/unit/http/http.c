@@ -105,7 +105,7 @@ static const char *ask(const struct http *h, const char *line, const char *host)
 
 /* --- pages ------------------------------------------------------------------------------------ */
 
-TEST(a_page_is_written_anew_for_each_request)
+TEST_WITH(a_page_is_written_anew_for_each_request, set_up, NULL)
 {
     CLEANUP(http_destroy) struct http *h = serve("127.0.0.1:0");
     asked = 0;
@@ -113,7 +113,7 @@ TEST(a_page_is_written_anew_for_each_request)
     T_CONTAINS(ask(h, "GET /count?x=1", "localhost"), "\r\n\r\nasked 2 times");
 }
 
-TEST(a_fixed_page_has_its_type_and_length)
+TEST_WITH(a_fixed_page_has_its_type_and_length, set_up, NULL)
 {
     CLEANUP(http_destroy) struct http *h = serve("127.0.0.1:0");
     const char *text = ask(h, "GET /logo", "localhost");
@@ -121,7 +121,7 @@ TEST(a_fixed_page_has_its_type_and_length)
     T_CONTAINS(text, "Content-Length: 4\r\n");
 }
 
-TEST(head_gives_the_head_alone)
+TEST_WITH(head_gives_the_head_alone, set_up, NULL)
 {
     CLEANUP(http_destroy) struct http *h = serve("127.0.0.1:0");
     const char *text = ask(h, "HEAD /count", "localhost");
@@ -129,14 +129,14 @@ TEST(head_gives_the_head_alone)
     assert_null(strstr(text, "asked"));
 }
 
-TEST(an_unknown_page_names_those_that_are)
+TEST_WITH(an_unknown_page_names_those_that_are, set_up, NULL)
 {
     CLEANUP(http_destroy) struct http *h = serve("127.0.0.1:0");
     T_CONTAINS(ask(h, "GET /", "localhost"), "HTTP/1.1 404 ");
     T_CONTAINS(ask(h, "GET /", "localhost"), "\n/count\n/logo\n");
 }
 
-TEST(other_methods_than_get_and_head_are_refused)
+TEST_WITH(other_methods_than_get_and_head_are_refused, set_up, NULL)
 {
     CLEANUP(http_destroy) struct http *h = serve("127.0.0.1:0");
     T_CONTAINS(ask(h, "POST /count", "localhost"), "HTTP/1.1 405 ");
@@ -145,7 +145,7 @@ TEST(other_methods_than_get_and_head_are_refused)
 
 /* --- guards ----------------------------------------------------------------------------------- */
 
-TEST(on_loopback_only_names_of_this_machine_are_answered)
+TEST_WITH(on_loopback_only_names_of_this_machine_are_answered, set_up, NULL)
 {
     CLEANUP(http_destroy) struct http *h = serve("127.0.0.1:0");
     char own[256] = "";
@@ -163,7 +163,7 @@ TEST(on_loopback_only_names_of_this_machine_are_answered)
     assert_int_equal(asked, 0);
 }
 
-TEST(an_address_that_others_reach_needs_certificates)
+TEST_WITH(an_address_that_others_reach_needs_certificates, set_up, NULL)
 {
     const struct http_options o = {.address = "0.0.0.0:0"};
     struct errmsg msg;
@@ -217,7 +217,7 @@ static const char *ask_tls(const struct http *h, const char *name)
     return text;
 }
 
-TEST(elsewhere_only_certificates_of_the_cluster_are_answered)
+TEST_WITH(elsewhere_only_certificates_of_the_cluster_are_answered, set_up, NULL)
 {
     CLEANUP(http_destroy) struct http *h = serve("0.0.0.0:0");
     T_CONTAINS(ask_tls(h, "alice"), "HTTP/1.1 200 ");
@@ -228,7 +228,7 @@ TEST(elsewhere_only_certificates_of_the_cluster_are_answered)
     assert_int_equal(asked, 0);
 }
 
-TEST(certificates_count_as_the_files_say_now)
+TEST_WITH(certificates_count_as_the_files_say_now, set_up, NULL)
 {
     CLEANUP(http_destroy) struct http *h = serve("0.0.0.0:0");
     const char *ca = file("ca", ".crt"), *key = file("ca", ".key");
@@ -243,7 +243,7 @@ TEST(certificates_count_as_the_files_say_now)
     T_CONTAINS(ask_tls(h, "bob"), "HTTP/1.1 200 ");
 }
 
-TEST(a_revoked_certificate_is_refused_on_its_open_connection_too)
+TEST_WITH(a_revoked_certificate_is_refused_on_its_open_connection_too, set_up, NULL)
 {
     CLEANUP(http_destroy) struct http *h = serve("0.0.0.0:0");
     struct tls_cert alice;
@@ -269,7 +269,7 @@ static bool shows_its_file(const struct http *h)
     return same;
 }
 
-TEST(the_server_shows_its_new_certificate_without_a_restart)
+TEST_WITH(the_server_shows_its_new_certificate_without_a_restart, set_up, NULL)
 {
     CLEANUP(http_destroy) struct http *h = serve("0.0.0.0:0");
     struct errmsg msg;
@@ -281,7 +281,7 @@ TEST(the_server_shows_its_new_certificate_without_a_restart)
 
 /* --- start ------------------------------------------------------------------------------------ */
 
-TEST(a_busy_port_is_named)
+TEST_WITH(a_busy_port_is_named, set_up, NULL)
 {
     CLEANUP(http_destroy) struct http *h = serve("127.0.0.1:0");
     g_autofree char *address = g_strdup_printf("127.0.0.1:%u", http_port(h));
@@ -292,7 +292,7 @@ TEST(a_busy_port_is_named)
     T_CONTAINS(msg.text, address);
 }
 
-TEST(a_server_that_has_ended_leaves_its_port_free)
+TEST_WITH(a_server_that_has_ended_leaves_its_port_free, set_up, NULL)
 {
     struct http *h = serve("127.0.0.1:0");
     g_autofree char *address = g_strdup_printf("127.0.0.1:%u", http_port(h));
@@ -300,7 +300,7 @@ TEST(a_server_that_has_ended_leaves_its_port_free)
     http_destroy(serve(address));
 }
 
-TEST(a_wrong_address_is_named)
+TEST_WITH(a_wrong_address_is_named, set_up, NULL)
 {
     const struct http_options o = {.address = "9100"};
     struct errmsg msg;
@@ -309,14 +309,4 @@ TEST(a_wrong_address_is_named)
     T_CONTAINS(msg.text, "http: \"9100\" is not an address");
 }
 
-#define S(fn) cmocka_unit_test_setup(fn, set_up)
-T_MAIN(S(a_page_is_written_anew_for_each_request), S(a_fixed_page_has_its_type_and_length),
-       S(head_gives_the_head_alone), S(an_unknown_page_names_those_that_are),
-       S(other_methods_than_get_and_head_are_refused),
-       S(on_loopback_only_names_of_this_machine_are_answered),
-       S(an_address_that_others_reach_needs_certificates),
-       S(elsewhere_only_certificates_of_the_cluster_are_answered),
-       S(certificates_count_as_the_files_say_now),
-       S(a_revoked_certificate_is_refused_on_its_open_connection_too),
-       S(the_server_shows_its_new_certificate_without_a_restart), S(a_busy_port_is_named),
-       S(a_server_that_has_ended_leaves_its_port_free), S(a_wrong_address_is_named))
+T_MAIN()

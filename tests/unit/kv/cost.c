@@ -171,10 +171,4 @@ TEST(a_shard_that_moved_is_deleted_without_reading_its_values)
     kvt_destroy(f);
 }
 
-T_MAIN(T(a_range_is_removed_without_reading_its_values),
-       T(values_from_before_bodies_are_read_only_if_a_mark_keeps_them),
-       T(a_damaged_value_that_no_mark_needs_can_be_replaced_or_deleted),
-       T(a_damaged_value_that_a_mark_needs_is_reported_and_not_dropped),
-       T(bodies_are_kept_cloned_and_swept_without_being_read_or_written),
-       T(keys_alone_are_told_without_reading_their_values),
-       T(a_shard_that_moved_is_deleted_without_reading_its_values))
+T_MAIN()

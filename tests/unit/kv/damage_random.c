@@ -221,4 +221,4 @@ TEST(replicas_with_other_bad_pages_answer_alike_and_are_equal_after_their_repair
     print_message("%" G_GUINT64_FORMAT " pages repaired\n", repaired);
 }
 
-T_MAIN(T(replicas_with_other_bad_pages_answer_alike_and_are_equal_after_their_repair))
+T_MAIN()

@@ -470,22 +470,4 @@ TEST(a_damaged_row_of_a_delegation_is_named_at_the_start)
     kvt_destroy(f);
 }
 
-T_MAIN(T(another_client_can_neither_compare_nor_read_nor_write_a_covered_key),
-       T(the_holder_uses_covered_keys_and_others_use_the_rest),
-       T(a_range_meets_a_claim_exactly_if_it_overlaps_one_of_its_units),
-       T(a_prepare_and_a_decide_of_another_client_are_kept_out),
-       T(a_take_extends_the_delegation_and_keeps_its_epoch_across_a_restart),
-       T(a_take_of_what_another_session_holds_fails_at_its_write),
-       T(a_take_does_not_read_what_another_session_holds),
-       T(a_take_of_a_key_that_a_prepared_transaction_only_compared_fails_until_its_outcome),
-       T(a_take_fails_if_the_session_does_not_listen_or_the_leader_has_refused_it),
-       T(a_take_fails_if_its_claim_does_not_fit_the_delegation), T(a_malformed_take_is_invalid),
-       T(a_batch_of_an_earlier_epoch_fails), T(clean_return_and_revoke_of_another_epoch_do_nothing),
-       T(the_compare_of_a_prepared_batch_locks_nothing),
-       T(a_delegation_that_is_dirty_again_is_not_revoked_as_a_clean_one),
-       T(a_dirty_delegation_outlives_its_session_and_is_revoked_only_then_as_a_loss),
-       T(a_revocation_renews_the_loss_that_its_session_has_reported),
-       T(delegations_go_with_the_listener_and_only_the_newest_losses_are_kept),
-       T(a_shard_that_moves_grants_nothing_and_closes_only_without_delegations),
-       T(after_random_takes_returns_and_restarts_each_id_is_open_to_its_holder_alone),
-       T(a_damaged_row_of_a_delegation_is_named_at_the_start))
+T_MAIN()

@@ -112,10 +112,4 @@ TEST(a_damaged_row_of_a_listener_is_refused)
     kvt_destroy(f);
 }
 
-T_MAIN(T(a_session_that_listens_is_remembered_after_a_restart_too),
-       T(a_client_that_listens_is_listed_once_and_by_id),
-       T(a_session_that_ended_is_listed_until_the_leader_says_that_it_is_gone),
-       T(only_a_living_session_can_begin_to_listen),
-       T(that_somebody_is_gone_who_never_listened_changes_nothing),
-       T(no_more_than_the_greatest_number_of_sessions_listen),
-       T(nonsense_about_listeners_is_refused), T(a_damaged_row_of_a_listener_is_refused))
+T_MAIN()

@@ -267,13 +267,4 @@ TEST(a_value_that_has_replaced_a_lost_one_is_not_given_up)
     }
 }
 
-T_MAIN(T(a_value_that_was_given_up_can_be_deleted_and_stays_lost_in_its_snapshot),
-       T(a_value_that_has_replaced_a_lost_one_is_not_given_up),
-       T(a_value_that_may_still_be_repaired_is_not_listed),
-       T(lost_bodies_and_inline_values_are_listed_by_their_keys),
-       T(a_deleted_value_is_listed_for_each_snapshot_that_has_it),
-       T(a_key_is_found_behind_many_pieces), T(a_view_gives_all_rows_around_lost_values),
-       T(a_transaction_that_needs_a_damaged_inline_value_is_not_logged),
-       T(a_transaction_that_needs_the_bytes_of_a_lost_body_is_not_logged),
-       T(a_lost_inline_value_can_be_replaced_unless_a_snapshot_would_keep_it),
-       T(a_value_that_is_newer_than_a_snapshot_is_given_up_without_harm_to_that))
+T_MAIN()

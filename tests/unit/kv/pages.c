@@ -451,22 +451,4 @@ TEST(a_read_takes_only_its_pages_and_an_empty_one_takes_nothing)
     teardown(f);
 }
 
-T_MAIN(T(pages_is_idempotent_and_survives_a_restart),
-       T(before_pages_no_page_is_written_and_a_body_that_shrinks_becomes_inline),
-       T(a_body_that_is_still_in_the_round_can_be_edited_right_after_pages),
-       T(a_body_stays_one_however_it_shrinks_and_grows_by_zeros),
-       T(a_write_that_leaves_nothing_of_a_body_replaces_it),
-       T(a_number_in_a_body_sees_the_patches_before_it),
-       T(a_patch_changes_neither_a_snapshot_nor_a_clone), T(what_bodies_grow_by_counts_as_work),
-       T(a_vote_holds_although_its_writes_have_become_edits_since),
-       T(a_write_of_a_whole_page_reads_none_and_writes_one),
-       T(a_write_reads_only_the_pages_that_it_covers_in_part),
-       T(a_truncation_rewrites_at_most_the_last_page),
-       T(a_body_is_replaced_or_deleted_without_being_read),
-       T(a_body_from_before_pages_is_converted_by_its_first_patch),
-       T(a_body_that_a_mark_keeps_is_copied_once_and_only_as_far_as_it_stays),
-       T(an_inline_value_that_a_mark_keeps_becomes_a_body_without_a_wait),
-       T(a_sweep_frees_bodies_without_reading_them_or_waiting),
-       T(an_outcome_fetches_what_its_patches_need_and_no_more),
-       T(a_body_is_staged_in_pieces_without_a_wait_and_without_being_read_again),
-       T(a_read_takes_only_its_pages_and_an_empty_one_takes_nothing))
+T_MAIN()

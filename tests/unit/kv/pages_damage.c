@@ -325,16 +325,4 @@ TEST(malformed_rows_of_bodies_are_refused)
     teardown(&r);
 }
 
-T_MAIN(T(only_a_read_of_the_bad_page_fails),
-       T(a_patch_of_a_bad_page_succeeds_and_one_that_covers_it_makes_it_sound),
-       T(a_damaged_body_from_before_pages_can_be_patched_cut_and_deleted),
-       T(an_entry_that_needs_a_bad_page_stops_the_replica_as_damaged),
-       T(a_large_row_of_the_group_that_is_damaged_makes_the_opening_fail_as_corrupt),
-       T(a_digest_goes_on_after_a_repair_as_if_nothing_had_happened),
-       T(a_digest_counts_a_lost_value_and_goes_past_it),
-       T(a_move_waits_for_a_page_that_may_still_be_repaired),
-       T(a_lost_page_stays_lost_in_a_move_and_all_others_arrive),
-       T(a_page_that_is_lost_after_its_body_was_written_in_a_move_stays_lost),
-       T(a_group_takes_a_lost_page_only_once_it_has_pages),
-       T(a_lost_body_from_before_pages_arrives_with_all_pages_lost),
-       T(malformed_rows_of_bodies_are_refused))
+T_MAIN()

@@ -537,19 +537,4 @@ TEST(a_view_that_waits_for_its_fetches_is_closed_before_the_store)
     rig_finish();
 }
 
-T_MAIN(T(a_view_is_closed_after_its_fetches_without_waiting_for_them),
-       T(a_view_that_waits_for_its_fetches_is_closed_before_the_store),
-       T(a_range_is_fetched_once_and_not_scanned_again),
-       T(fetched_rows_follow_the_writes_during_and_after_their_fetch),
-       T(a_scan_that_gets_behind_the_fetched_rows_has_more_fetched),
-       T(fetched_rows_end_before_a_body_that_was_written),
-       T(keys_are_fetched_at_the_same_time_and_not_read_again),
-       T(a_value_that_was_overwritten_while_it_was_fetched_is_not_used),
-       T(the_error_of_a_fetch_is_met_by_the_owner),
-       T(fetches_that_are_let_go_hold_nobody_up_and_are_not_begun),
-       T(urgent_fetches_pass_those_that_wait), T(the_values_that_are_kept_are_bounded),
-       T(a_store_can_be_closed_while_its_rows_are_fetched),
-       T(a_cached_bulk_read_is_one_job_and_no_cold_read),
-       T(a_body_that_is_written_during_a_bulk_read_is_fetched_again),
-       T(the_bodies_that_a_bulk_read_misses_are_fetched_at_the_same_time),
-       T(a_store_can_be_closed_during_a_bulk_read_that_was_let_go))
+T_MAIN()

@@ -163,8 +163,4 @@ TEST(rows_stop_growing)
     }
 }
 
-T_MAIN(T(stored_missing_and_released_results_are_told_apart),
-       T(a_group_answers_only_once_it_refuses_the_session),
-       T(results_move_with_their_shard_whenever_the_session_times_out),
-       T(a_group_that_never_knew_the_session_keeps_them_too), T(an_eviction_drops_them_for_good),
-       T(a_time_out_before_level_9_retains_nothing), T(rows_stop_growing))
+T_MAIN()

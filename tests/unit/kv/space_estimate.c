@@ -22,4 +22,4 @@ TEST(what_is_removed_or_replaced_counts_and_what_is_new_does_not)
     kvt_destroy(f);
 }
 
-T_MAIN(T(what_is_removed_or_replaced_counts_and_what_is_new_does_not))
+T_MAIN()

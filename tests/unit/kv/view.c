@@ -123,8 +123,4 @@ TEST(a_view_has_the_counter_of_each_shard)
     rig_finish(&r);
 }
 
-T_MAIN(T(a_view_shows_the_rows_of_one_shard_as_they_were),
-       T(a_piece_goes_on_behind_the_last_key_of_the_one_before),
-       T(a_piece_ends_with_the_row_that_makes_it_large_enough),
-       T(values_that_the_reader_has_are_left_out),
-       T(a_key_of_another_shard_is_no_place_to_go_on_from), T(a_view_has_the_counter_of_each_shard))
+T_MAIN()

@@ -343,11 +343,4 @@ TEST(new_files_alone_do_not_make_a_listing_fail)
         assert_int_equal(list_while_moving(seed, 0, true, &msg), 1);
 }
 
-T_MAIN(T(a_file_that_moves_during_a_listing_is_found_once),
-       T(a_listing_fails_if_files_never_stop_moving), T(new_files_alone_do_not_make_a_listing_fail),
-       T(an_inexact_listing_reports_that_it_may_lack_files),
-       T(stars_match_within_a_name_and_two_of_them_any_directories),
-       T(random_patterns_find_what_their_definition_says),
-       T(each_directory_is_read_once_however_many_stars_there_are),
-       T(a_directory_that_may_not_be_read_is_named_and_not_left_out),
-       T(a_link_that_leads_to_itself_is_the_specs_fault), T(a_search_ends_when_its_time_is_over))
+T_MAIN()

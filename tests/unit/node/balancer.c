@@ -310,21 +310,4 @@ TEST(the_next_leader_cancels_the_moves_of_the_last)
     cluster_destroy(c);
 }
 
-T_MAIN(T(a_new_cluster_fits_its_first_config_to_the_disks),
-       T(an_added_node_gets_data_without_a_command_but_not_at_once),
-       T(an_enlarged_disk_gets_more_data), T(a_healed_node_that_returns_gets_its_share_again),
-       T(nothing_moves_while_a_node_is_drained),
-       T(nothing_moves_after_an_administrator_has_moved_a_shard),
-       T(an_invalid_request_leaves_placement_automatic),
-       T(a_replica_stays_if_its_receiver_fills_up),
-       T(a_copy_that_has_filled_its_receiver_is_repeated_only_on_a_larger_disk),
-       T(a_node_that_is_being_removed_gets_nothing),
-       T(a_move_does_not_hold_up_the_healing_of_its_group),
-       T(shard_moves_give_way_to_an_administrator_and_their_group_stays_joined),
-       T(shards_do_not_go_to_a_group_that_has_lost_a_node),
-       T(a_shard_move_outlasts_the_restart_of_a_receiver),
-       T(shards_keep_their_three_copies_while_a_receiver_is_down),
-       T(shards_are_not_handed_over_before_a_restarted_receiver_has_them),
-       T(a_shard_move_is_cancelled_if_a_receiver_stays_down),
-       T(a_shard_move_is_cancelled_if_its_group_loses_the_majority),
-       T(the_next_leader_cancels_the_moves_of_the_last))
+T_MAIN()

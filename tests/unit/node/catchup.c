@@ -237,13 +237,4 @@ TEST(the_archive_counts_as_free_space_and_goes_when_the_disk_fills)
     cluster_destroy(s.c);
 }
 
-T_MAIN(T(a_follower_that_was_away_is_sent_what_it_missed_and_little_more),
-       T(a_healthy_cluster_archives_nothing), T(all_nodes_keep_the_log_until_the_follower_has_it),
-       T(the_log_is_enough_after_the_others_were_restarted_in_turn),
-       T(a_follower_that_has_become_leader_sends_its_own_log),
-       T(a_follower_catches_up_while_the_writes_go_on),
-       T(beyond_the_share_nothing_is_kept_and_a_snapshot_is_sent),
-       T(a_damaged_archive_costs_a_snapshot_and_nothing_else),
-       T(a_state_that_is_much_smaller_than_the_log_is_sent_instead),
-       T(what_is_written_during_a_snapshot_follows_from_the_log_on_disk),
-       T(the_archive_counts_as_free_space_and_goes_when_the_disk_fills))
+T_MAIN()

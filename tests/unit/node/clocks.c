@@ -183,11 +183,4 @@ TEST(what_a_client_claims_to_have_seen_leads_no_date_far_astray)
     cluster_destroy(c);
 }
 
-T_MAIN(T(a_leader_whose_clock_jumps_ahead_dates_no_file_with_it_and_gives_way),
-       T(a_node_whose_clock_is_off_leads_only_until_another_one_has_all),
-       T(the_only_right_clock_of_three_is_found),
-       T(dates_come_back_from_the_future_when_clocks_are_set_right),
-       T(a_lone_nodes_clock_is_the_truth), T(of_two_clocks_that_differ_the_earlier_is_believed),
-       T(nothing_is_set_back_while_a_member_could_not_read_of_it),
-       T(a_file_is_newer_than_what_its_client_saw_elsewhere),
-       T(what_a_client_claims_to_have_seen_leads_no_date_far_astray))
+T_MAIN()

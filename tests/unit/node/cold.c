@@ -420,19 +420,4 @@ TEST(a_follower_that_cannot_apply_still_votes)
     cluster_destroy(r.c);
 }
 
-T_MAIN(T(reads_wait_for_the_disk_together_while_heartbeats_go_on),
-       T(all_keys_and_ranges_of_a_transaction_are_fetched_at_once),
-       T(a_follower_reads_at_a_mark_off_its_event_loop),
-       T(a_mount_is_promised_the_value_that_was_written_while_its_read_waited),
-       T(a_mounts_lease_does_not_cover_a_write_that_came_while_its_read_waited),
-       T(a_read_is_not_answered_by_a_lease_that_ended_while_it_waited),
-       T(a_large_read_goes_to_a_reader_thread_once_though_it_needs_a_new_read_point),
-       T(a_leader_that_steps_down_refuses_the_reads_that_wait),
-       T(a_read_is_busy_when_too_many_wait_for_the_disk),
-       T(a_read_that_waits_goes_with_its_connection),
-       T(the_first_look_of_a_wait_is_left_to_a_reader_thread),
-       T(a_repeated_write_gets_its_cold_result_without_another_entry),
-       T(entries_wait_for_the_disk_together_and_are_applied_in_order),
-       T(small_entries_that_write_much_are_applied_over_several_rounds),
-       T(a_follower_that_cannot_apply_stops_acknowledging_until_it_can),
-       T(a_follower_that_cannot_apply_still_votes))
+T_MAIN()

@@ -162,11 +162,4 @@ TEST(while_older_programs_take_part_no_node_is_drained)
     cluster_destroy(c);
 }
 
-T_MAIN(T(a_drained_node_hands_over_all_that_it_leads_and_gets_nothing_back),
-       T(a_drained_node_leads_nothing_after_its_restart_and_those_of_the_others),
-       T(a_resumed_node_gets_its_leaderships_back),
-       T(what_a_drained_node_alone_has_is_served_until_others_have_it),
-       T(a_node_without_which_a_group_would_stop_is_not_drained),
-       T(other_groups_than_group_0_count_too), T(nobody_hands_a_group_to_a_drained_node),
-       T(a_leader_whose_disk_fills_up_hands_over_to_a_node_that_is_not_drained),
-       T(the_members_say_who_is_drained), T(while_older_programs_take_part_no_node_is_drained))
+T_MAIN()

@@ -144,6 +144,4 @@ TEST(threads_end_when_there_is_nothing_to_do)
     pthread_key_delete(all.thread);
 }
 
-T_MAIN(T(a_key_whose_jobs_take_for_ever_keeps_no_other_from_working), T(keys_take_turns),
-       T(a_full_lane_holds_up_nothing_in_another), T(what_can_neither_begin_nor_wait_is_refused),
-       T(threads_end_when_there_is_nothing_to_do))
+T_MAIN()

@@ -211,16 +211,4 @@ TEST(a_slow_leader_stays_once_an_older_release_has_handed_back)
     ends_with(s, s->leader, term + 2);
 }
 
-T_MAIN(T(a_slow_leader_hands_over_to_the_voter_that_is_not_slow),
-       T(a_slow_leader_stays_beside_a_wrong_clock_and_a_drained_node),
-       T(a_drained_leader_prefers_a_wrong_clock_to_a_full_disk),
-       T(among_full_disks_the_leader_stays), T(among_full_disks_a_drained_leader_still_hands_over),
-       T(among_full_disks_of_an_older_release_each_leader_gives_way_once),
-       T(nodes_of_one_machine_share_a_slow_link),
-       T(a_leader_with_a_hung_log_hands_over_to_the_fitter_voter),
-       T(a_leadership_is_not_moved_to_a_slow_node),
-       T(a_follower_that_is_drained_or_has_a_slow_disk_sends_readers_to_the_leader),
-       T(a_follower_with_a_slow_link_serves_reads),
-       T(a_leader_withholds_no_entries_while_a_voter_has_a_lossy_link),
-       T(no_large_batch_enters_the_log_while_the_successor_of_a_slow_leader_catches_up),
-       T(a_slow_leader_stays_once_an_older_release_has_handed_back))
+T_MAIN()

@@ -52,4 +52,4 @@ TEST(a_node_may_send_no_request_but_settle)
     guest_service_destroy(service);
 }
 
-T_MAIN(T(a_node_may_send_no_request_but_settle))
+T_MAIN()

@@ -331,20 +331,4 @@ TEST(a_new_cluster_survives_the_loss_of_a_zone_with_most_of_its_nodes)
     cluster_destroy(c);
 }
 
-T_MAIN(T(a_node_without_a_zone_joins_that_of_its_host_from_level_8_on),
-       T(nodes_that_send_no_disk_reports_are_healed),
-       T(a_small_replica_is_rebuilt_on_a_disk_with_less_than_a_tenth_free),
-       T(a_new_cluster_survives_the_loss_of_a_zone_with_most_of_its_nodes),
-       T(a_node_that_joins_can_learn_the_address_of_a_demoted_first_member),
-       T(a_dead_nodes_replica_is_rebuilt_so_that_another_node_may_fail),
-       T(a_healed_node_that_returns_votes_again_and_deletes_its_replica),
-       T(nothing_is_healed_below_level_6), T(a_drained_node_is_left_alone),
-       T(the_count_survives_a_restart_and_stands_still_without_a_leader),
-       T(the_swap_waits_until_the_new_replica_has_caught_up),
-       T(a_node_that_returns_half_way_keeps_its_replica),
-       T(a_node_that_returns_with_the_last_replica_keeps_it),
-       T(a_target_whose_disk_fills_up_is_replaced),
-       T(when_the_target_dies_too_healing_pauses_until_it_returns),
-       T(a_learner_takes_the_vote_of_one_of_three_voters_and_gives_it_back),
-       T(a_nodes_zone_follows_its_configuration_and_is_known_while_it_is_down),
-       T(a_new_cluster_spreads_its_groups_over_the_zones_even_if_a_node_starts_late))
+T_MAIN()

@@ -616,32 +616,4 @@ TEST(a_dead_node_without_a_zone_counts_as_the_third_zone)
     assert_int_equal(status_of(w, 1), HEAL_NO_NODE);
 }
 
-T_MAIN(T(a_machine_with_two_disks_is_healed_if_three_zones_are_left),
-       T(two_nodes_pause_healing_unless_they_share_zone_and_host_and_three_zones_are_left),
-       T(none_of_three_zones_keeps_half_of_the_votes),
-       T(no_vote_is_taken_from_a_zone_while_a_voter_is_drained),
-       T(the_votes_follow_when_a_node_is_healed_and_returns),
-       T(a_lack_of_space_puts_no_two_replicas_into_one_zone),
-       T(a_dead_node_without_a_zone_counts_as_the_third_zone),
-       T(a_node_is_healed_after_heal_after_and_not_before),
-       T(the_count_starts_again_when_the_node_was_up_in_between),
-       T(with_never_nothing_is_healed_or_recorded),
-       T(a_drained_node_is_neither_healed_nor_given_a_replica),
-       T(healing_and_its_count_pause_while_two_nodes_are_down),
-       T(a_node_that_was_healed_does_not_pause_the_healing_of_the_next),
-       T(healing_pauses_while_a_whole_zone_is_down),
-       T(a_node_that_is_a_zone_by_itself_is_healed_if_three_zones_are_left),
-       T(the_new_replica_goes_to_a_zone_that_the_group_lacks),
-       T(replicas_on_their_way_count_against_a_nodes_space), T(three_nodes_stay_as_they_are),
-       T(a_group_without_a_leader_keeps_its_home), T(a_target_that_fills_up_is_replaced),
-       T(a_full_target_is_relieved_even_if_there_is_no_other),
-       T(a_target_that_dies_is_replaced_if_nothing_else_depends_on_it),
-       T(a_node_that_returns_and_catches_up_first_keeps_its_replica),
-       T(a_move_that_an_administrator_has_begun_ends_first),
-       T(a_learner_votes_in_the_place_of_a_dead_voter_until_that_returns),
-       T(a_learner_stays_one_where_its_vote_would_not_help),
-       T(a_demoted_node_votes_again_even_if_healing_is_off_by_then),
-       T(nine_voters_are_spread_over_the_zones), T(whatever_happens_each_change_keeps_the_rules),
-       T(whatever_has_happened_all_comes_to_rest_when_the_nodes_are_back),
-       T(a_dead_node_leaves_every_group_unless_a_reason_is_given),
-       T(the_state_of_the_largest_cluster_fits_a_record))
+T_MAIN()

@@ -204,11 +204,4 @@ TEST(a_read_of_a_snapshot_needs_neither_a_lease_nor_another_node_unless_the_mark
     cluster_destroy(r.c);
 }
 
-T_MAIN(T(a_read_under_a_lease_needs_no_other_node), T(its_answer_is_promised),
-       T(the_lease_of_another_leadership_does_not_count),
-       T(the_lease_of_another_group_does_not_count),
-       T(a_write_that_may_be_committed_elsewhere_is_not_missed), T(nor_is_one_of_the_mount_itself),
-       T(nor_is_one_from_before_the_leadership_began), T(writes_of_other_keys_do_not_delay_it),
-       T(without_a_fitting_lease_it_is_an_ordinary_read), T(it_may_not_write),
-       T(a_read_of_a_snapshot_needs_neither_a_lease_nor_another_node_unless_the_mark_is_missing),
-       T(a_transaction_over_groups_is_seen_as_soon_as_it_is_answered))
+T_MAIN()

@@ -339,19 +339,4 @@ TEST(a_hold_counts_before_it_is_committed)
     cluster_destroy(c);
 }
 
-T_MAIN(T(a_hold_counts_before_it_is_committed), T(a_held_level_rises_only_when_the_hold_ends),
-       T(the_level_rises_without_a_first_member_that_was_never_met),
-       T(a_new_cluster_has_the_newest_level_at_once), T(a_lone_node_has_it_too),
-       T(the_level_rises_when_the_last_member_is_upgraded),
-       T(a_member_that_is_away_keeps_the_level_down),
-       T(a_learner_that_is_older_keeps_the_level_down),
-       T(a_node_whose_addition_was_interrupted_does_not_keep_the_level_down),
-       T(the_last_older_node_learns_of_its_removal_before_the_level_rises),
-       T(an_older_mount_keeps_the_level_down_until_its_session_ends),
-       T(an_older_reader_at_any_node_keeps_the_level_down_until_it_goes),
-       T(a_guest_of_any_age_stays_while_the_level_rises),
-       T(a_session_that_is_not_heard_keeps_the_level_down),
-       T(clients_that_are_connected_hear_of_the_new_level),
-       T(an_older_program_is_refused_after_the_rise),
-       T(an_older_node_is_refused_after_the_rise_and_takes_part_again_when_upgraded),
-       T(the_level_is_known_at_a_start))
+T_MAIN()

@@ -212,14 +212,4 @@ TEST(a_net_can_be_destroyed_while_frames_wait)
     assert_int_equal(server.frames, 0);
 }
 
-T_MAIN(T(a_quiet_connection_returns_to_the_loop),
-       T(a_short_pause_ends_a_loan_only_if_it_has_many_small_frames),
-       T(a_connection_that_brings_raft_messages_shares_no_thread_with_others),
-       T(frames_keep_their_order_with_a_move_after_each),
-       T(frames_arrive_before_the_close_of_either_side),
-       T(decrypted_frames_are_not_delivered_after_a_close),
-       T(decrypted_frames_of_a_former_authority_are_not_delivered),
-       T(a_renewal_under_the_same_authority_loses_no_frame),
-       T(a_malformed_frame_ends_the_connection_after_the_frames_before_it),
-       T(a_stalled_loop_holds_bounded_memory_and_loses_nothing),
-       T(a_net_can_be_destroyed_while_frames_wait))
+T_MAIN()

@@ -333,20 +333,4 @@ TEST(a_mount_that_hangs_up_leaves_nothing_behind_that_waits)
     cluster_destroy(c);
 }
 
-T_MAIN(T(the_first_answer_tells_a_mount_to_forget_all_and_the_term),
-       T(a_mount_that_has_a_lease_is_answered_before_it_ends),
-       T(an_idle_mount_is_not_answered_as_long_as_nothing_changes),
-       T(before_a_mount_is_parked_all_replicas_know_that_it_listens),
-       T(a_mount_that_listens_on_costs_no_further_entries),
-       T(a_leader_that_is_cut_off_gives_no_lease), T(a_parked_mount_is_sent_to_the_next_leader),
-       T(a_leader_that_forgot_its_promises_is_another_one_though_its_term_is_the_same),
-       T(a_leader_whose_files_went_back_to_an_old_copy_is_another_one),
-       T(a_follower_refuses_a_mount_and_names_the_leader),
-       T(the_row_of_a_session_that_ended_goes_a_lease_later),
-       T(a_new_leader_removes_the_row_of_a_session_that_ended_before_it_led),
-       T(a_mount_that_says_goodbye_is_forgotten_at_once),
-       T(a_mount_that_says_goodbye_takes_no_other_mount_along), T(only_a_living_session_may_listen),
-       T(a_client_that_may_only_read_cannot_speak_for_a_mount),
-       T(nobody_listens_before_all_programs_know_how),
-       T(a_new_session_listens_to_a_group_that_has_not_heard_of_it), T(nonsense_is_refused),
-       T(a_mount_that_hangs_up_leaves_nothing_behind_that_waits))
+T_MAIN()

@@ -189,12 +189,4 @@ TEST(a_key_that_a_transaction_has_locked_is_not_lent)
     cluster_destroy(b.c);
 }
 
-T_MAIN(T(a_loan_shows_parts_of_values_as_they_were_when_it_was_given),
-       T(a_borrower_may_pass_over_values_and_ask_for_keys_that_are_not_there),
-       T(a_loan_that_does_not_end_is_recalled_after_ten_seconds),
-       T(a_follower_that_lags_lends_only_a_state_with_all_that_was_acknowledged),
-       T(a_leader_that_is_cut_off_lends_nothing),
-       T(a_node_that_ends_refuses_what_waits_and_recalls_what_it_has_lent),
-       T(a_snapshot_that_comes_in_recalls_the_loans_of_the_old_state),
-       T(a_node_without_a_replica_of_the_shard_lends_nothing),
-       T(a_key_that_a_transaction_has_locked_is_not_lent))
+T_MAIN()

@@ -76,5 +76,4 @@ TEST(a_loop_that_does_not_answer_is_left_alone_and_its_late_loan_ends)
     assert_int_equal(loan.ended, 1);
 }
 
-T_MAIN(T(a_reader_gets_the_loan_that_the_node_gives),
-       T(a_loop_that_does_not_answer_is_left_alone_and_its_late_loan_ends))
+T_MAIN()

@@ -392,17 +392,4 @@ TEST(a_moment_is_taken_whichever_node_is_nearly_full)
     rig_close(&r);
 }
 
-T_MAIN(T(each_replica_shows_what_was_written_before_the_moment_and_nothing_later),
-       T(a_moment_counts_the_writes_of_each_shard),
-       T(a_transaction_under_way_is_in_the_moment_whole_or_not_at_all),
-       T(writes_to_a_group_that_is_held_wait_until_it_is_let_go),
-       T(a_hold_that_nobody_ends_ends_by_itself),
-       T(a_group_is_quiet_only_when_nothing_is_prepared_there),
-       T(a_mark_needs_the_very_hold_that_was_quiet),
-       T(a_shard_that_comes_to_a_held_group_does_not_count),
-       T(a_group_is_held_for_one_moment_at_a_time), T(only_an_administrator_may_hold_a_group),
-       T(a_cluster_with_an_older_node_takes_no_moment), T(a_state_that_nobody_asks_for_is_let_go),
-       T(views_of_past_backups_do_not_hold_up_a_new_one_after_a_restart),
-       T(a_view_that_is_being_read_outlives_those_that_nobody_reads),
-       T(a_nearly_full_disk_gives_the_state_up), T(disks_that_were_full_before_keep_the_state),
-       T(a_moment_is_taken_whichever_node_is_nearly_full))
+T_MAIN()

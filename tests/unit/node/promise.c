@@ -515,25 +515,4 @@ TEST(a_mount_hears_of_a_shard_before_it_goes_to_another_group)
     bank_close(&b);
 }
 
-T_MAIN(T(a_change_waits_until_the_mount_has_heard_of_it),
-       T(a_mount_hears_of_a_change_before_the_next_tick), T(a_clone_recalls_its_whole_target),
-       T(what_is_about_to_change_is_read_but_not_promised),
-       T(a_change_waits_for_a_silent_mount_as_long_as_its_lease),
-       T(a_lease_ends_whether_the_leader_runs_or_sleeps),
-       T(status_counts_recalls_and_names_a_mount_that_is_slow_again_and_again),
-       T(status_names_a_slow_mount_though_its_name_is_part_of_anothers),
-       T(other_keys_change_at_once), T(a_mount_does_not_wait_for_itself),
-       T(what_a_mount_writes_is_promised_to_it), T(a_result_that_was_there_before_is_no_promise),
-       T(what_a_mount_writes_is_not_promised_if_somebody_else_changes_it_next),
-       T(two_names_that_a_mount_makes_at_once_are_both_promised),
-       T(only_who_listens_and_asks_is_promised_something),
-       T(a_writer_that_hangs_up_leaves_a_key_that_can_be_promised_again),
-       T(a_write_that_is_refused_leaves_a_key_that_can_be_promised_again),
-       T(a_new_leader_waits_for_a_mount_that_may_rely_on_the_old_one),
-       T(a_new_leader_goes_on_at_once_when_the_mounts_have_dropped_what_they_had),
-       T(a_write_that_comes_before_a_new_leader_knows_who_listens_waits_too),
-       T(a_mount_that_comes_before_a_new_leader_knows_who_listens_is_not_sent_away),
-       T(nothing_is_promised_while_changes_from_before_an_outage_are_in_the_log),
-       T(a_transaction_over_groups_waits_for_the_mounts_of_each),
-       T(a_transaction_that_is_given_up_leaves_keys_that_can_be_promised_again),
-       T(a_mount_hears_of_a_shard_before_it_goes_to_another_group))
+T_MAIN()

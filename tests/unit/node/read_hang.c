@@ -130,10 +130,4 @@ TEST(a_follower_whose_reads_hang_sends_readers_to_the_leader)
     cluster_destroy(s->c);
 }
 
-T_MAIN(T(a_leader_whose_reads_hang_hands_over_to_the_voter_whose_reads_work),
-       T(it_leads_on_if_no_voter_can_read), T(it_leads_on_if_other_reads_of_the_voters_hang),
-       T(it_leads_on_among_older_nodes), T(a_busy_disk_causes_no_hand_over),
-       T(the_status_tells_of_a_hang_as_long_as_it_lasts),
-       T(a_disk_that_times_out_each_read_never_looks_well),
-       T(a_follower_whose_reads_hang_lets_the_others_campaign_first),
-       T(a_follower_whose_reads_hang_sends_readers_to_the_leader))
+T_MAIN()

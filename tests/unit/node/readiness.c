@@ -147,9 +147,4 @@ TEST(a_follower_for_which_a_new_leader_waits_is_behind)
     cluster_destroy(p.c);
 }
 
-T_MAIN(T(a_follower_that_keeps_up_is_ready_at_every_moment),
-       T(a_follower_is_down_as_soon_as_its_connection_is_gone),
-       T(a_follower_whose_disk_hangs_is_behind_after_an_election_time_out_and_knows_why),
-       T(a_follower_that_returns_is_not_ready_before_it_has_what_it_missed),
-       T(a_snapshot_is_reported_with_its_size_and_the_rate_at_which_it_goes),
-       T(a_follower_for_which_a_new_leader_waits_is_behind))
+T_MAIN()

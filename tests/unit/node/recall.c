@@ -602,31 +602,4 @@ TEST(a_full_disk_recalls_delegations_and_revokes_none)
     cluster_destroy(r.c);
 }
 
-T_MAIN(T(a_read_recalls_the_delegation_and_then_sees_the_holders_last_batch),
-       T(a_write_waits_for_the_return_and_holds_up_no_other),
-       T(a_wait_for_a_key_does_not_pass_a_delegation), T(a_loan_does_not_pass_a_delegation),
-       T(a_follower_sends_a_read_of_a_covered_key_to_the_leader),
-       T(a_speculative_read_is_refused_and_recalls_nothing),
-       T(a_write_across_groups_recalls_and_holds_no_lock_while_it_waits),
-       T(a_take_waits_until_another_mount_has_dropped_what_it_caches),
-       T(a_take_that_fails_recalls_nothing_and_names_the_group),
-       T(a_take_waits_a_moment_for_a_lock_and_then_fails),
-       T(a_read_only_client_and_a_guest_may_not_take),
-       T(below_level_6_no_operation_on_a_delegation_is_logged),
-       T(a_clean_delegation_is_revoked_when_the_lease_has_ended_and_the_holder_hears_of_it),
-       T(a_new_leader_waits_for_the_lease_that_the_old_one_gave),
-       T(a_holder_that_pauses_for_20_seconds_loses_nothing),
-       T(a_recall_that_is_unmet_for_30_seconds_ends_the_session_from_any_group),
-       T(the_delegation_of_an_evicted_session_is_revoked_when_its_lease_has_ended),
-       T(a_follower_that_got_a_snapshot_knows_the_delegation),
-       T(a_holder_keeps_its_session_for_as_long_as_it_is_held_up),
-       T(a_holder_has_30_seconds_from_its_last_held_up),
-       T(a_held_up_of_another_session_does_not_help_the_holder),
-       T(a_read_only_client_and_a_guest_cannot_say_that_a_holder_is_held_up),
-       T(a_held_up_is_sent_on_to_the_leader_and_may_name_any_shard),
-       T(the_group_that_a_holder_waits_for_is_listed_until_it_stops_saying_so),
-       T(a_shard_move_waits_for_a_holder_that_is_held_up),
-       T(a_shard_moves_only_after_its_delegation_was_recalled_and_returned),
-       T(a_batch_gets_into_the_reserve_of_a_full_disk_and_a_take_fails),
-       T(the_part_of_a_batch_in_a_group_without_a_delegation_gets_into_the_reserve_too),
-       T(a_full_disk_recalls_delegations_and_revokes_none))
+T_MAIN()

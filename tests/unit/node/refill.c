@@ -509,30 +509,4 @@ TEST(an_upgraded_member_refills_another_before_the_level_has_risen)
     cluster_destroy(s->c);
 }
 
-T_MAIN(T(a_replica_without_its_store_keeps_its_log_and_its_vote),
-       T(a_replica_without_its_store_neither_votes_nor_campaigns),
-       T(a_founder_without_its_store_does_not_elect_itself_and_asks_whoever_dials_it),
-       T(a_suspect_stays_one_when_it_loses_its_store_and_is_refilled),
-       T(two_replicas_without_stores_are_refilled_by_the_third_without_a_leader),
-       T(one_of_two_voters_is_refilled_by_the_other),
-       T(a_store_that_was_put_aside_stays_until_the_repair_ends),
-       T(a_follower_that_hears_a_sound_leader_sends_no_state),
-       T(nothing_is_discarded_while_no_sound_member_reaches_the_start_of_the_log),
-       T(two_damaged_replicas_take_turns_so_that_the_group_serves),
-       T(a_damaged_replica_works_on_while_the_group_needs_it),
-       T(a_replica_goes_on_with_its_own_store_when_its_sender_dies),
-       T(a_state_that_cannot_be_read_replaces_no_store_and_its_sender_is_repaired_too),
-       T(a_refilled_replica_takes_the_term_of_its_sender_but_no_leader),
-       T(the_store_is_exchanged_only_when_the_log_is_durable),
-       T(a_state_may_be_older_than_the_store_that_it_replaces),
-       T(a_flush_of_the_old_store_that_ends_late_does_not_move_the_start_of_the_log),
-       T(a_state_that_lacks_a_blob_does_not_replace_the_store_that_has_it),
-       T(a_damaged_store_makes_room_only_for_a_state_that_its_sender_has_verified),
-       T(a_halted_replica_keeps_no_old_segments_alive), T(a_leader_that_cannot_read_hands_over),
-       T(a_leader_without_a_sound_heir_gives_an_error_for_what_it_cannot_read),
-       T(two_replicas_that_cannot_apply_are_refilled_while_their_nodes_run),
-       T(a_replica_that_cannot_flush_is_refilled), T(a_restart_remembers_the_damage),
-       T(the_only_replica_serves_all_that_it_can_read_also_after_a_restart),
-       T(a_store_is_sound_again_when_the_error_has_passed),
-       T(among_older_nodes_a_damaged_replica_is_filled_as_a_suspect),
-       T(an_upgraded_member_refills_another_before_the_level_has_risen))
+T_MAIN()

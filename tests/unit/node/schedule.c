@@ -122,9 +122,4 @@ TEST(the_name_is_the_time_in_utc)
     T_OK(snapshot_name_check(bytes_str(name), SNAPSHOT_SCHEDULED, NULL));
 }
 
-T_MAIN(T(the_last_one_of_each_hour_day_week_and_month_is_kept),
-       T(one_is_taken_in_each_of_the_shortest_periods),
-       T(an_outage_or_a_clock_that_jumps_ahead_displaces_only_one),
-       T(after_the_clock_was_set_back_new_ones_are_kept_and_those_from_the_future_expire),
-       T(a_clock_that_goes_to_and_fro_takes_no_more), T(other_kinds_neither_count_nor_expire),
-       T(without_a_schedule_none_is_taken_or_removed), T(the_name_is_the_time_in_utc))
+T_MAIN()

@@ -507,26 +507,4 @@ TEST(a_replica_that_is_damaged_again_after_each_repair_is_given_up)
     cluster_destroy(c);
 }
 
-T_MAIN(T(a_scrub_reads_every_row_of_every_replica),
-       T(a_node_reads_no_faster_than_its_rate_for_all_groups_together),
-       T(a_scrub_begins_by_itself_after_each_period),
-       T(no_scrub_begins_while_a_node_is_too_old_for_it),
-       T(a_scrub_continues_where_it_was_after_all_nodes_restart),
-       T(a_shard_that_moves_to_a_group_that_has_finished_is_read_there),
-       T(a_replica_that_is_away_is_not_reported_as_verified),
-       T(a_scrub_waits_for_a_node_that_reboots),
-       T(a_follower_that_differs_is_repaired_while_its_process_runs),
-       T(a_leader_that_differs_hands_over_and_is_repaired),
-       T(a_replica_is_repaired_by_a_snapshot_when_the_log_was_cut),
-       T(a_log_that_is_replayed_repairs_nothing_again),
-       T(the_other_groups_of_a_node_serve_on_while_its_group_0_is_repaired),
-       T(a_repaired_replica_counts_for_no_majority_until_it_is_filled),
-       T(unreadable_replicas_are_refilled_also_where_the_scrub_orders_no_repair),
-       T(a_follower_that_differed_refills_nobody),
-       T(two_replicas_that_are_damaged_in_different_shards_are_not_repaired),
-       T(three_replicas_that_all_differ_are_not_repaired), T(the_only_replica_is_not_repaired),
-       T(a_replica_is_not_repaired_while_another_is_down),
-       T(a_replica_is_not_repaired_from_one_that_missed_a_part_of_the_scrub),
-       T(a_replica_is_not_repaired_while_another_node_is_drained),
-       T(a_replica_that_is_intact_at_the_second_look_is_not_repaired),
-       T(a_replica_that_is_damaged_again_after_each_repair_is_given_up))
+T_MAIN()

@@ -74,7 +74,4 @@ TEST(a_node_that_starts_has_no_job_policy_until_it_has_heard_a_leader)
     cluster_destroy(c);
 }
 
-T_MAIN(T(a_setting_overrides_the_file_until_it_is_removed),
-       T(a_node_is_due_for_healing_after_the_time_that_was_set),
-       T(an_invalid_value_is_logged_and_ignored), T(an_invalid_list_turns_jobs_off),
-       T(a_node_that_starts_has_no_job_policy_until_it_has_heard_a_leader))
+T_MAIN()

@@ -179,9 +179,4 @@ TEST(slices_of_ballast_go_only_when_needed_and_slowly_while_their_space_vanishes
     cluster_destroy(c);
 }
 
-T_MAIN(T(a_full_store_is_reopened_by_a_job_and_again_if_that_finds_no_room),
-       T(slices_of_ballast_go_only_when_needed_and_slowly_while_their_space_vanishes),
-       T(what_is_removed_from_a_full_disk_can_be_written_again_at_once),
-       T(on_a_full_disk_a_value_takes_the_place_of_one_of_its_size),
-       T(what_is_written_again_on_a_full_disk_waits_for_a_flush_now_and_then),
-       T(a_part_that_no_node_would_send_is_refused_on_a_full_disk_too))
+T_MAIN()

@@ -77,7 +77,4 @@ TEST(a_leader_sends_each_entry_to_all_in_some_ticks_of_a_round)
     cluster_destroy(c);
 }
 
-T_MAIN(T(the_leader_goes_the_faster_way_and_notices_when_that_changes),
-       T(one_long_stall_does_not_undo_what_was_found),
-       T(few_commits_decide_nothing_until_they_have_added_up),
-       T(a_leader_sends_each_entry_to_all_in_some_ticks_of_a_round))
+T_MAIN()

@@ -270,16 +270,4 @@ TEST(below_level_6_the_whole_image_is_sent_and_resumed)
     cluster_destroy(s.c);
 }
 
-T_MAIN(T(a_replica_that_is_being_dropped_takes_no_snapshot),
-       T(a_damaged_replica_that_is_behind_gets_only_the_page_files_that_it_lacks),
-       T(a_transfer_converges_while_clients_write_at_half_its_rate),
-       T(a_follower_that_restarts_is_not_sent_again_what_it_has),
-       T(a_follower_keeps_what_it_has_after_its_leader_has_given_up),
-       T(a_leader_that_restarts_gets_the_leadership_back_and_goes_on),
-       T(a_new_leader_sends_its_own_files_if_the_former_one_stays_away),
-       T(a_leader_is_not_moved_for_balance_while_it_sends),
-       T(a_damaged_store_keeps_its_pages_and_no_other_file),
-       T(a_replica_that_is_condemned_takes_no_snapshot),
-       T(files_that_were_received_go_when_the_log_reaches_the_replica_again),
-       T(files_that_were_received_go_when_the_disk_fills_up),
-       T(below_level_6_the_whole_image_is_sent_and_resumed))
+T_MAIN()

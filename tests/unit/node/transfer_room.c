@@ -395,20 +395,4 @@ TEST(a_group_whose_offer_is_refused_leaves_the_turn_to_the_next)
     cluster_destroy(s->c);
 }
 
-T_MAIN(T(only_one_group_of_a_node_has_its_leader_verify),
-       T(a_group_whose_offer_is_refused_leaves_the_turn_to_the_next),
-       T(with_a_tenth_of_the_values_replaced_at_most_a_fifth_is_sent),
-       T(a_sender_below_level_9_sends_the_files_with_new_pages_whole),
-       T(the_sender_waits_for_an_adoption_that_takes_long), T(only_what_is_fetched_needs_room),
-       T(a_follower_without_room_removes_its_store_and_keeps_its_log_and_vote),
-       T(another_member_refills_it_if_the_leader_dies_then),
-       T(it_keeps_its_store_while_no_majority_serves_without_it),
-       T(a_damaged_member_is_no_part_of_that_majority),
-       T(it_keeps_its_store_until_the_leader_has_verified_its_own),
-       T(it_keeps_its_store_under_a_leader_below_level_9),
-       T(a_state_that_is_too_large_for_the_disk_costs_no_store_and_no_further_checkpoint),
-       T(a_node_without_pages_takes_whole_files_which_a_later_transfer_can_reuse),
-       T(it_leaves_out_the_garbage_if_the_whole_files_do_not_fit),
-       T(it_keeps_its_store_if_the_live_data_would_fit_but_not_the_garbage_that_comes_with_it),
-       T(one_write_that_fails_although_there_is_room_costs_no_store), T(a_second_such_write_does),
-       T(a_refill_that_does_not_fit_waits_for_room_too))
+T_MAIN()

@@ -457,21 +457,4 @@ TEST(one_that_holds_locks_elsewhere_does_not_wait)
     cluster_destroy(x.c);
 }
 
-T_MAIN(T(reads_are_answered_in_order_each_after_the_write_before),
-       T(a_write_waits_for_one_turn_and_goes_before_the_next),
-       T(plain_reads_and_other_rows_do_not_wait),
-       T(a_turn_begins_after_a_write_that_waits_for_a_recall),
-       T(no_read_waits_for_the_lease_of_a_dead_mount), T(a_failed_write_ends_the_turn),
-       T(a_turn_can_be_given_up_at_any_stage), T(a_read_that_is_sent_again_gets_one_turn),
-       T(a_client_that_dies_with_many_requests_costs_one_turn),
-       T(expired_turns_double_and_two_of_the_longest_bring_a_ban),
-       T(a_client_that_cannot_write_does_not_queue),
-       T(a_request_for_a_turn_reads_a_key_and_writes_none), T(requests_pass_a_full_queue),
-       T(a_distant_client_rests_three_times_as_long_while_others_go_on),
-       T(so_does_one_that_gives_its_turn_up), T(it_does_not_rest_if_only_its_own_requests_waited),
-       T(a_resting_client_is_not_promised_the_row), T(rows_that_are_only_remembered_make_room),
-       T(a_row_that_another_client_is_about_to_write_is_not_promised),
-       T(a_delegated_row_has_no_turns), T(the_holder_of_other_rows_gets_its_turn),
-       T(those_that_wait_are_sent_to_the_next_leader), T(or_to_the_next_owner_of_the_shard),
-       T(writes_across_groups_take_turns_at_the_coordinator_and_at_a_participant),
-       T(one_that_holds_locks_elsewhere_does_not_wait))
+T_MAIN()

@@ -138,11 +138,4 @@ TEST(a_client_that_uses_every_other_turn_is_not_hopeless)
     }
 }
 
-T_MAIN(T(only_the_time_beyond_the_fastest_client_counts),
-       T(slow_clients_share_a_quarter_of_the_time), T(a_rest_has_a_limit),
-       T(a_rest_ends_early_if_nobody_uses_the_row), T(a_client_that_is_slightly_slower_only_yields),
-       T(a_single_delay_brings_a_rest_only_if_it_is_long),
-       T(a_fast_client_that_has_left_is_no_yardstick),
-       T(a_client_that_delayed_nobody_does_not_rest), T(an_uncontended_row_keeps_no_record),
-       T(turns_get_shorter_again_after_two_fast_ones),
-       T(a_client_that_uses_every_other_turn_is_not_hopeless))
+T_MAIN()

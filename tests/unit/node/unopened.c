@@ -262,15 +262,4 @@ TEST(a_replica_that_the_log_does_not_know_is_a_suspect_if_its_store_does_not_ope
     cluster_destroy(s->c);
 }
 
-T_MAIN(T(read_errors_on_all_nodes_pass_without_a_restart),
-       T(restarts_during_the_errors_lose_no_store), T(stores_that_fail_while_they_run_come_back),
-       T(a_store_that_opens_again_needs_no_repair), T(a_store_that_never_opens_is_replaced),
-       T(a_read_error_that_passes_soon_costs_no_refill),
-       T(a_read_error_that_stays_delays_the_refill_only_once),
-       T(a_store_with_wrong_bytes_is_refilled_at_once),
-       T(a_store_that_opens_again_behind_its_log_is_not_used),
-       T(a_retry_that_fails_in_another_way_ends_no_node), T(a_retry_does_not_wait_for_room),
-       T(an_empty_log_does_not_replace_a_store_that_does_not_open),
-       T(a_replica_that_the_log_does_not_know_is_a_suspect_if_its_store_does_not_open),
-       T(a_store_that_differed_is_never_tried_again),
-       T(a_store_that_does_not_open_makes_room_only_for_a_verified_state))
+T_MAIN()

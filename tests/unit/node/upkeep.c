@@ -218,12 +218,4 @@ TEST(small_writes_do_not_put_off_the_flush_of_a_large_one)
     cluster_destroy(c);
 }
 
-T_MAIN(T(a_leader_whose_store_is_behind_answers_busy_to_writes_and_serves_reads),
-       T(a_follower_whose_store_is_behind_takes_no_entries_calls_no_election_and_catches_up),
-       T(a_leader_whose_collector_lags_puts_off_only_writes_of_pages),
-       T(the_last_percent_of_a_large_disk_is_reserved_only_for_large_stores),
-       T(a_large_store_is_flushed_less_often_unless_space_is_short),
-       T(on_a_full_disk_a_write_waits_for_the_room_that_collection_needs),
-       T(an_idle_group_is_flushed_once_and_then_writes_nothing),
-       T(small_writes_do_not_put_off_the_flush_of_a_large_one),
-       T(a_group_that_is_written_every_few_seconds_is_not_idle))
+T_MAIN()

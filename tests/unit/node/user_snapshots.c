@@ -517,23 +517,4 @@ TEST(a_failure_of_the_schedule_is_recorded_until_it_works_again)
     bank_close(&bank);
 }
 
-T_MAIN(T(a_snapshot_keeps_what_was_written_before_it_through_a_restart),
-       T(a_transfer_under_way_is_in_a_snapshot_whole_or_not_at_all),
-       T(snapshots_in_a_row_wait_for_no_timer),
-       T(a_repeated_request_takes_one_snapshot_and_another_one_finds_the_name_taken),
-       T(a_bad_name_is_refused_and_changes_nothing),
-       T(there_are_limits_for_all_snapshots_and_for_those_of_jobs),
-       T(a_snapshot_waits_for_a_backup_whose_moment_has_its_number_as_name),
-       T(a_group_that_does_not_answer_keeps_no_writer_waiting),
-       T(the_marks_of_a_failed_attempt_are_dropped_and_the_next_one_has_a_new_number),
-       T(a_new_leader_ends_the_attempt_of_the_one_before),
-       T(a_snapshot_has_every_shard_while_shards_move),
-       T(a_snapshot_is_not_listed_while_a_shard_is_between_two_groups),
-       T(below_level_6_none_is_taken), T(removing_frees_what_only_that_snapshot_holds),
-       T(a_name_is_used_again_only_when_no_client_has_it_cached),
-       T(a_new_leader_waits_for_the_names_that_the_one_before_has_listed),
-       T(the_snapshot_of_a_job_expires_unless_it_is_renewed),
-       T(a_read_only_certificate_only_lists_and_a_guest_not_even_that),
-       T(only_an_administrator_changes_the_schedule_or_removes_what_it_took),
-       T(the_schedule_takes_one_each_hour_and_keeps_the_last),
-       T(a_failure_of_the_schedule_is_recorded_until_it_works_again))
+T_MAIN()

@@ -630,27 +630,4 @@ TEST(the_only_replica_serves_without_compactions_while_they_meet_damage)
     cluster_destroy(s.c);
 }
 
-T_MAIN(T(a_transfer_keeps_the_last_copy_of_a_page_that_was_written_to_since_it_went_bad),
-       T(a_transfer_keeps_the_last_copy_if_its_sender_has_no_page_file_left),
-       T(a_transfer_saves_a_copy_that_nothing_confirms_but_does_not_serve_it),
-       T(followers_fetch_an_inline_value_that_the_leader_has_patched_since),
-       T(followers_fetch_a_page_that_the_leader_has_compared_and_replaced_since),
-       T(followers_fetch_a_page_of_which_an_entry_reads_a_part),
-       T(both_sides_of_a_transaction_across_groups_wait_for_a_repair),
-       T(a_transaction_that_no_replica_could_apply_is_refused),
-       T(a_lost_inline_value_can_be_patched),
-       T(a_write_does_not_give_up_a_value_whose_error_passes_soon),
-       T(a_write_does_not_give_up_a_value_that_an_absent_member_may_have),
-       T(a_shard_moves_with_a_lost_inline_value),
-       T(a_member_stays_until_its_successor_has_fetched_the_last_copy),
-       T(a_group_that_shrinks_keeps_the_last_copy), T(a_lost_page_does_not_hold_up_a_move),
-       T(a_transfer_keeps_the_last_copy_from_the_store_that_it_replaces),
-       T(a_check_goes_on_with_a_repaired_blob),
-       T(a_check_is_stale_if_damage_is_overwritten_before_its_repair),
-       T(the_only_replica_refuses_a_write_that_needs_a_damaged_table),
-       T(the_only_replica_serves_without_compactions_while_they_meet_damage),
-       T(a_write_whose_compare_fails_gives_up_a_lost_inline_value_too),
-       T(a_write_that_the_first_snapshot_overtakes_is_checked_again),
-       T(a_member_stays_while_it_is_connected_and_does_not_answer),
-       T(a_member_with_a_full_store_gives_its_copy),
-       T(the_only_replica_sweeps_all_shards_but_one_with_damaged_history))
+T_MAIN()

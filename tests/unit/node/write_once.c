@@ -178,7 +178,4 @@ TEST(a_store_takes_no_pages_from_its_copy_of_a_side_file)
     cluster_destroy(r.c);
 }
 
-T_MAIN(T(a_follower_takes_the_pages_of_an_entry_only_when_its_log_has_them),
-       T(a_leader_with_a_hung_log_copies_the_pages_after_the_wait),
-       T(the_place_of_a_truncated_entry_is_not_used_for_its_successor),
-       T(a_store_takes_no_pages_from_its_copy_of_a_side_file))
+T_MAIN()

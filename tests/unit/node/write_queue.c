@@ -172,9 +172,4 @@ TEST(a_write_beyond_the_budget_is_busy)
     cluster_destroy(b.c);
 }
 
-T_MAIN(T(a_small_write_passes_the_large_ones), T(a_session_does_not_wait_for_all_writes_of_another),
-       T(a_write_that_is_sent_again_replaces_its_waiting_copy),
-       T(a_write_that_is_sent_again_under_its_id_gets_one_answer),
-       T(a_write_back_batch_takes_a_waiting_write_along),
-       T(a_hold_leaves_the_writes_in_their_queue), T(the_writes_of_a_closed_connection_are_dropped),
-       T(a_write_beyond_the_budget_is_busy))
+T_MAIN()

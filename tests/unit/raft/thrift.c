@@ -101,11 +101,4 @@ TEST(a_member_that_serves_a_read_gets_the_entries_with_the_read_point)
     raft_destroy(r);
 }
 
-T_MAIN(T(entries_go_only_to_the_member_that_made_the_last_majority),
-       T(a_tick_sends_what_was_withheld_so_a_silent_member_holds_up_nothing_for_longer),
-       T(a_commit_right_after_the_tick_does_not_withhold_it_again),
-       T(after_a_tick_the_faster_member_is_chosen_anew),
-       T(a_spared_member_that_makes_the_majority_is_hurried_again),
-       T(no_more_than_64_kib_are_withheld), T(a_change_of_members_goes_to_all),
-       T(nothing_is_withheld_from_the_next_leader),
-       T(a_member_that_serves_a_read_gets_the_entries_with_the_read_point))
+T_MAIN()

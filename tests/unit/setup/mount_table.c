@@ -94,8 +94,4 @@ TEST(an_unknown_line_is_doubtful_if_it_may_give_an_unsafe_raftfs)
     assert_false(is_doubtful("/p/a /a none bind,ro\nnone /p fuse.raftfs data=/d", true));
 }
 
-T_MAIN(T(every_form_of_a_clusters_line_is_restricted), T(the_last_of_two_opposite_options_counts),
-       T(an_unknown_line_is_doubtful_if_it_may_give_an_unsafe_raftfs),
-       T(a_clusters_line_gets_nosuid_and_nodev), T(an_explicit_suid_or_dev_stays),
-       T(other_lines_stay_as_they_are), T(a_bind_mount_needs_them_only_if_it_has_flags_of_its_own),
-       T(a_mount_point_is_found_without_its_escapes_and_slashes))
+T_MAIN()

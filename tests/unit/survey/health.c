@@ -340,22 +340,4 @@ TEST(neither_of_two_followers_that_refuse_each_other_is_to_be_replaced)
               "n3 is refused by n2, because it came back with another data directory" KEEP_ALL);
 }
 
-T_MAIN(T(a_refused_node_is_to_be_replaced),
-       T(a_node_that_refuses_a_majority_is_not_to_be_replaced_even_while_it_is_down),
-       T(no_survivor_is_named_when_the_leader_and_another_node_refuse_each_other),
-       T(neither_of_two_followers_that_refuse_each_other_is_to_be_replaced),
-       T(full_disks_stop_no_writes_in_a_group_without_shards),
-       T(a_cluster_without_findings_is_well), T(with_one_node_down_no_other_may_fail),
-       T(a_drained_node_is_to_be_resumed_and_started_if_it_is_down),
-       T(without_a_majority_the_nodes_to_start_come_first), T(a_disk_is_named_before_it_is_full),
-       T(a_full_disk_stops_writes_if_its_node_has_to_lead),
-       T(a_certificate_is_named_a_month_before_its_end), T(a_slow_disk_is_named),
-       T(a_disk_that_is_busy_with_large_writes_is_not_slow), T(what_a_node_notes_is_a_finding),
-       T(a_half_done_upgrade_is_a_finding),
-       T(each_older_mount_is_named_once_with_the_way_to_upgrade_it),
-       T(an_older_node_that_tells_less_is_well),
-       T(a_node_that_repairs_a_page_makes_the_cluster_degraded),
-       T(a_disk_whose_reads_hang_is_named), T(two_slow_disks_of_three_make_the_cluster_degraded),
-       T(a_slow_link_is_a_notice_with_both_figures),
-       T(the_slow_link_of_a_node_that_does_not_answer_is_known_from_the_others),
-       T(lost_data_is_one_finding_for_all_nodes))
+T_MAIN()

@@ -133,10 +133,4 @@ TEST(a_loss_after_the_dismissed_one_is_reported)
     assert_only(findings, "possible-loss", "the mount with session 8");
 }
 
-T_MAIN(T(status_adds_up_what_the_leaders_say_of_one_holder_and_prints_its_name_safely),
-       T(health_names_only_a_holder_that_others_have_waited_for_longer_than_a_lease),
-       T(health_names_the_group_that_holds_a_mount_up_and_says_what_an_eviction_costs),
-       T(health_names_the_ways_out_if_a_full_disk_holds_a_mount_up),
-       T(health_names_all_groups_of_the_batch_if_none_has_a_fault),
-       T(a_loss_in_several_groups_is_reported_once_and_for_a_day),
-       T(a_loss_after_the_dismissed_one_is_reported))
+T_MAIN()

@@ -139,9 +139,4 @@ TEST(the_only_node_of_one_of_three_zones_is_named_before_it_fails)
     says(&p, "");
 }
 
-T_MAIN(T(it_says_when_healing_begins), T(a_node_that_answers_is_not_expected_back),
-       T(it_promises_no_healing_to_three_nodes), T(groups_that_fare_alike_share_a_line),
-       T(a_pause_names_the_nodes_that_cause_it),
-       T(it_says_that_healing_is_off_and_whose_setting_holds),
-       T(it_promises_no_healing_to_a_node_that_has_just_been_drained),
-       T(the_only_node_of_one_of_three_zones_is_named_before_it_fails))
+T_MAIN()

@@ -182,11 +182,4 @@ TEST(records_that_do_not_decode_count_as_absent)
     assert_string_equal(p.text, "");
 }
 
-T_MAIN(T(nothing_is_said_before_the_first_scrub_and_backup),
-       T(an_old_scrub_degrades_the_cluster_only_if_a_node_has_a_limit),
-       T(a_scrub_that_missed_a_replica_names_it_and_does_not_meet_the_limit),
-       T(damage_degrades_the_cluster_until_it_is_repaired_or_its_node_is_gone),
-       T(damage_is_reported_while_the_scrub_still_runs),
-       T(a_failed_backup_is_a_notice_with_its_reason_and_the_last_good_one),
-       T(the_limit_for_backups_goes_by_the_last_good_one),
-       T(records_that_do_not_decode_count_as_absent))
+T_MAIN()

@@ -525,32 +525,4 @@ TEST(a_backlog_that_shrinks_after_a_copy_is_a_gain_although_it_was_smaller_befor
         assert_true(gains(trends, s, 1000 - s) || s == 30);
 }
 
-T_MAIN(T(one_node_alone_is_well_and_so_are_three_and_more), T(two_nodes_are_not_well),
-       T(two_voters_beside_a_learner_are_not_well),
-       T(a_snapshot_is_shown_with_its_progress_and_then_its_effect_in_one_line),
-       T(a_snapshot_that_does_not_fit_is_shown_with_the_room_that_it_needs),
-       T(no_state_but_ready_is_well_whether_the_leader_or_the_replica_reports_it),
-       T(a_group_whose_majority_needs_a_replica_that_catches_up_does_not_serve),
-       T(followers_that_could_not_elect_a_leader_are_not_well),
-       T(a_learner_that_catches_up_is_shown_and_raises_no_alarm),
-       T(a_short_backlog_on_a_full_link_is_well_but_a_drain_waits_for_it),
-       T(a_long_backlog_on_a_full_link_is_degraded),
-       T(a_joint_configuration_needs_a_spare_voter_in_both_halves),
-       T(an_older_leader_is_judged_by_what_it_does_report),
-       T(a_group_that_has_not_joined_puts_no_file_at_risk),
-       T(a_node_that_only_this_machine_cannot_reach_is_not_to_be_replaced),
-       T(a_leader_that_only_this_machine_cannot_reach_is_no_outage),
-       T(a_node_that_refuses_the_certificate_is_not_to_be_started),
-       T(waiting_ends_without_a_node_that_votes_nowhere),
-       T(waiting_ends_in_spite_of_an_upgrade_a_drained_node_and_a_certificate),
-       T(a_cluster_that_is_being_restored_does_not_serve),
-       T(the_authority_is_named_once_and_no_node_is_blamed_for_it),
-       T(a_node_that_lacks_the_renewed_authority_only_needs_a_copy),
-       T(the_certificate_of_the_client_that_asks_is_watched),
-       T(waiting_helps_while_a_replica_catches_up_and_not_while_it_is_down_or_full),
-       T(no_election_is_promised_with_one_node_down_and_another_full),
-       T(two_of_five_may_go_only_if_the_other_three_count),
-       T(no_replacement_is_advised_in_the_moment_after_a_majority_has_died),
-       T(slow_disks_are_a_fault_if_some_group_has_no_majority_without_them),
-       T(a_backlog_that_shrinks_only_between_bursts_is_no_gain_for_long),
-       T(a_backlog_that_shrinks_after_a_copy_is_a_gain_although_it_was_smaller_before))
+T_MAIN()

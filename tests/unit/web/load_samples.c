@@ -125,9 +125,4 @@ TEST(a_saved_history_that_is_damaged_or_cut_off_is_ignored)
     }
 }
 
-T_MAIN(T(a_step_tells_the_requests_a_second_of_all_nodes), T(looks_within_one_step_make_one_value),
-       T(a_node_that_was_started_anew_counts_from_the_next_step_on),
-       T(a_time_without_looks_is_a_gap),
-       T(a_second_restart_makes_no_peak_though_the_uptime_has_grown),
-       T(a_saved_history_goes_on_after_a_gap_for_the_downtime),
-       T(a_saved_history_that_is_damaged_or_cut_off_is_ignored))
+T_MAIN()

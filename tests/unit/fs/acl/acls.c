@@ -362,17 +362,4 @@ TEST(random_acls_modes_and_callers_get_the_kernels_answer)
     pair_end(&p);
 }
 
-T_MAIN(T(an_acl_sets_the_mode_and_a_chmod_sets_its_mask),
-       T(an_acl_that_the_mode_can_express_is_not_stored),
-       T(the_two_acls_of_a_directory_change_independently),
-       T(an_acl_survives_each_change_of_the_contents), T(an_acl_leaves_file_capabilities_alone),
-       T(an_acl_clears_setgid_unless_the_caller_is_in_the_group),
-       T(a_bad_acl_is_refused_and_changes_nothing),
-       T(only_directories_have_a_default_acl_and_symlinks_have_none_at_all),
-       T(below_level_6_no_acl_can_be_set),
-       T(a_directory_gets_a_new_stamp_when_this_mount_changes_only_its_acl),
-       T(a_default_acl_takes_the_place_of_the_umask), T(a_file_without_a_name_inherits_too),
-       T(a_create_inherits_the_present_default_acl_whatever_its_mount_has_cached),
-       T(the_first_class_that_matches_decides_within_the_mask),
-       T(random_acls_modes_and_callers_get_the_kernels_answer),
-       T(with_write_back_inheriting_and_changing_acls_is_logged))
+T_MAIN()

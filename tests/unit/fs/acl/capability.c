@@ -92,10 +92,4 @@ TEST(the_capability_to_read_neither_writes_nor_executes)
     assert_false(acl_permits(NULL, &dir, &who, W_OK));
 }
 
-T_MAIN(T(root_without_capabilities_is_not_privileged),
-       T(a_user_has_just_the_capabilities_that_it_was_given),
-       T(a_nested_namespace_must_map_the_owner_and_the_group),
-       T(what_the_kernel_has_found_is_not_asked_again),
-       T(a_capability_is_presumed_only_of_a_hidden_process),
-       T(capabilities_are_not_read_if_the_mode_permits),
-       T(the_capability_to_read_neither_writes_nor_executes))
+T_MAIN()

@@ -528,22 +528,4 @@ TEST(a_valid_name_is_current_whatever_is_in_flight)
     cache_destroy(c);
 }
 
-T_MAIN(T(a_promised_value_is_valid_until_the_lease_expires),
-       T(a_value_without_a_promise_is_a_hint_and_replaces_no_valid_one),
-       T(what_was_asked_before_the_lease_was_known_is_a_hint),
-       T(another_term_ends_the_promises_of_its_group_and_no_others),
-       T(a_recall_is_for_what_is_here_and_for_answers_on_their_way),
-       T(the_recall_of_a_shard_leaves_the_others),
-       T(a_write_that_was_given_up_leaves_its_inode_in_doubt_until_it_is_settled),
-       T(a_valid_value_is_valid_again_after_an_own_write),
-       T(a_directory_keeps_its_stamp_only_over_own_writes_that_leave_its_permissions),
-       T(a_symlink_keeps_its_target), T(what_was_not_used_for_longest_goes_first),
-       T(a_directory_that_was_listed_knows_what_is_not_there),
-       T(blocks_are_valid_until_one_of_the_file_or_their_shard_is_recalled),
-       T(when_a_write_of_a_name_is_told_nothing_is_sure_of_it),
-       T(recalls_do_not_make_the_cache_larger_than_it_may_be),
-       T(a_list_comes_in_pages_of_whole_hashes),
-       T(of_a_directory_with_too_many_names_those_are_known_that_were_read_last),
-       T(an_offered_inode_does_not_replace_a_valid_one),
-       T(the_absence_of_xattrs_is_cached_only_if_the_row_stayed_valid_since_the_ask),
-       T(a_valid_name_is_current_whatever_is_in_flight))
+T_MAIN()

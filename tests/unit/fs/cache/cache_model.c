@@ -413,4 +413,4 @@ TEST(no_mount_sees_less_than_was_seen_before)
         assert_int_not_equal(counts[i], 0);
 }
 
-T_MAIN(T(no_mount_sees_less_than_was_seen_before))
+T_MAIN()

@@ -258,17 +258,4 @@ TEST(a_file_that_was_once_large_keeps_its_place_even_without_blocks)
     pair_end(&p);
 }
 
-T_MAIN(T(files_that_are_created_first_and_filled_later_respect_the_limit),
-       T(files_that_are_flushed_before_they_are_complete_are_spread),
-       T(many_empty_files_of_a_large_directory_are_spread_over_all_groups),
-       T(a_mount_that_opened_a_file_before_it_got_its_place_writes_to_that_place),
-       T(a_file_that_was_once_large_keeps_its_place_even_without_blocks),
-       T(only_the_first_stripe_lies_in_the_group_of_its_inode),
-       T(a_rewritten_file_stays_in_its_group_and_another_mount_finds_its_blocks),
-       T(the_inodes_of_a_large_directory_are_spread_over_the_shards_of_its_group),
-       T(the_first_mib_is_one_transaction_only_within_one_group),
-       T(a_group_beyond_its_share_is_not_preferred_until_the_others_catch_up),
-       T(earlier_writes_do_not_raise_the_limit_of_a_group),
-       T(no_group_is_preferred_while_a_disk_is_nearly_full), T(a_task_prefers_no_group),
-       T(no_file_gets_a_place_that_an_older_mount_would_ignore),
-       T(a_volume_that_has_not_seen_a_file_finds_the_nodes_of_its_stripes))
+T_MAIN()

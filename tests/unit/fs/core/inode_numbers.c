@@ -156,11 +156,4 @@ TEST(a_delegation_never_covers_another_mounts_numbers)
     pair_end(&p);
 }
 
-T_MAIN(T(the_files_of_several_mounts_differ_in_32_bits_across_their_ranges),
-       T(threads_that_run_out_together_take_one_range),
-       T(write_back_goes_on_logging_in_a_new_range),
-       T(files_of_a_new_range_need_no_take_of_their_own),
-       T(a_logged_inode_of_a_new_range_is_recalled_by_its_number_alone),
-       T(an_adjoining_range_costs_one_take_and_no_read),
-       T(a_busy_delegation_keeps_its_cache_beyond_another_mounts_numbers),
-       T(a_delegation_never_covers_another_mounts_numbers))
+T_MAIN()

@@ -551,25 +551,4 @@ TEST(a_plain_create_or_one_for_appending_needs_no_empty_file)
     }
 }
 
-T_MAIN(T(an_append_happens_once), T(a_large_flush_is_completed),
-       T(a_truncation_is_completed_and_frees_its_blocks), T(so_is_that_of_a_file_that_is_not_open),
-       T(a_hole_is_punched), T(a_file_is_saved_in_place),
-       T(a_clone_is_whole_or_leaves_the_copy_to_the_kernel),
-       T(names_change_once_also_across_groups), T(attributes_change),
-       T(a_resent_change_may_try_again_while_its_names_are_unchanged),
-       T(a_new_file_without_a_name_is_usable), T(locks_are_taken_and_released),
-       T(the_recovery_waits_until_a_flush_has_taken_its_outcome),
-       T(the_recovery_of_two_sessions_runs_nothing_twice), T(after_an_eviction_nothing_is_resent),
-       T(a_time_out_just_before_level_9_appends_once),
-       T(a_lock_that_was_granted_is_refused_if_a_rival_has_it_by_now),
-       T(a_change_is_not_resent_if_any_process_has_lost_a_lock),
-       T(nor_does_a_rename_go_on_then_after_the_late_success_of_its_flush),
-       T(nor_are_the_times_set_of_a_file_whose_lock_a_rival_has),
-       T(a_source_is_not_removed_if_its_buffered_copy_is_lost),
-       T(a_shared_log_gets_each_append_once),
-       T(a_write_back_mount_with_an_empty_log_learns_outcomes_too),
-       T(a_pending_unlink_spares_a_file_that_has_replaced_its_own),
-       T(of_two_equal_renames_only_one_succeeds), T(an_old_unlink_is_not_resent),
-       T(a_late_success_leaves_nothing_stale_in_the_cache),
-       T(a_late_success_does_not_pass_off_a_rivals_text_as_an_empty_file),
-       T(a_plain_create_or_one_for_appending_needs_no_empty_file))
+T_MAIN()

@@ -187,9 +187,4 @@ TEST(a_restored_store_can_be_read_before_anybody_has_written_there)
     fake_cluster_destroy(k);
 }
 
-T_MAIN(T(it_shows_at_once_what_another_mount_changes), T(it_refuses_each_change),
-       T(it_opens_files_for_reading_alone), T(it_has_no_session_and_sends_no_write),
-       T(a_lock_is_refused_for_no_other_mount_would_see_it),
-       T(a_file_that_is_removed_while_it_is_open_here_is_gone),
-       T(a_removal_in_the_midst_of_a_read_is_not_taken_for_zeros), T(a_new_store_stays_empty),
-       T(a_restored_store_can_be_read_before_anybody_has_written_there))
+T_MAIN()

@@ -366,19 +366,4 @@ TEST(an_inherited_rename_without_effect_fails_even_if_the_new_name_is_a_link)
     pair_end(&w);
 }
 
-T_MAIN(T(a_rename_succeeds_if_only_its_answer_is_lost_with_the_session),
-       T(a_rename_to_a_free_name_without_an_answer_fails_because_a_rival_may_have_won),
-       T(an_inherited_exchange_succeeds_and_is_not_repeated),
-       T(an_inherited_rename_without_effect_fails_even_if_the_new_name_is_a_link),
-       T(files_that_are_open_go_on_under_the_next_session),
-       T(data_that_was_not_written_is_an_error_once_for_each_handle),
-       T(a_flush_is_not_sent_again_under_the_next_session),
-       T(a_program_that_held_a_lock_hears_of_its_loss_before_it_writes),
-       T(a_program_that_held_a_lock_truncates_nothing_before_it_hears_of_its_loss),
-       T(a_change_that_was_begun_ends_with_its_session),
-       T(a_file_unlinked_before_the_next_session_is_lost_and_no_other),
-       T(a_file_unlinked_under_the_next_session_stays_while_it_is_open),
-       T(a_read_is_interrupted_though_another_thread_waits_for_the_next_session),
-       T(a_read_ends_well_however_often_the_session_ends_meanwhile),
-       T(a_change_that_is_interrupted_before_the_next_session_is_no_io_error),
-       T(contents_that_found_no_space_are_not_sent_under_the_next_session))
+T_MAIN()

@@ -142,10 +142,4 @@ TEST(the_last_answer_of_a_silent_node_expires)
     assert_false(disks_combine(reports, 3, 8, DISK_REPORT_LIFE_NS + 3, &s));
 }
 
-T_MAIN(T(the_node_that_fills_first_limits_what_is_available),
-       T(each_group_counts_once_with_its_most_advanced_replica),
-       T(the_last_answer_of_a_silent_node_expires),
-       T(df_tells_what_is_used_and_that_a_disk_is_full), T(what_does_not_fit_cannot_be_reserved),
-       T(existing_blocks_need_no_space),
-       T(a_write_waits_for_the_space_of_a_file_that_was_just_removed),
-       T(a_full_disk_is_reported_though_others_go_on_removing_files))
+T_MAIN()

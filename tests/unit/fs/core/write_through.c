@@ -514,22 +514,4 @@ TEST(nobody_misses_what_was_done_before_he_looked)
     pair_end(&w);
 }
 
-T_MAIN(T(the_second_lookup_and_getattr_of_a_path_ask_nothing),
-       T(the_first_list_of_a_directory_asks_for_many_files_at_once),
-       T(the_first_list_of_a_large_directory_asks_for_many_files_at_once),
-       T(a_file_that_gives_no_answer_holds_up_its_neighbours_once),
-       T(the_second_list_of_a_directory_asks_nothing),
-       T(the_first_walk_through_small_directories_asks_for_many_at_once),
-       T(changes_in_prefetched_directories_are_seen), T(a_list_whose_answer_makes_no_sense_fails),
-       T(a_symlinks_target_is_cached), T(creates_in_a_directory_that_was_made_here_ask_no_read),
-       T(what_another_mount_changed_is_seen_at_once),
-       T(an_answer_that_was_overtaken_by_a_change_is_not_cached),
-       T(a_new_leader_has_promised_nothing),
-       T(a_name_that_was_not_there_is_looked_for_with_one_request),
-       T(what_this_mount_changed_is_known_without_a_request),
-       T(a_kernel_that_keeps_attributes_hears_of_each_change_before_it_is_made),
-       T(a_write_given_up_stays_in_doubt_until_it_is_settled),
-       T(a_rename_that_comes_second_moves_nothing),
-       T(a_wrong_value_costs_a_retry_and_harms_nothing),
-       T(a_wrong_directory_costs_a_retry_and_harms_nothing),
-       T(nobody_misses_what_was_done_before_he_looked))
+T_MAIN()

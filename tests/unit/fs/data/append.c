@@ -228,16 +228,4 @@ TEST(nothing_is_proved_of_appends_by_an_earlier_release)
     pair_end(&w);
 }
 
-T_MAIN(T(the_inode_proves_that_a_file_has_only_grown), T(any_change_of_old_bytes_ends_that_proof),
-       T(nothing_is_proved_of_appends_by_an_earlier_release),
-       T(a_thousand_small_appends_are_one_write), T(they_arrive_elsewhere_soon),
-       T(they_are_seen_here_at_once),
-       T(what_another_mount_appends_comes_before_or_after_what_was_seen),
-       T(nothing_is_gathered_while_another_mount_appends_too),
-       T(a_synchronous_append_is_durable_when_the_write_returns),
-       T(a_write_within_the_file_finds_the_appends_there),
-       T(an_append_after_such_a_write_follows_it),
-       T(what_was_gathered_goes_when_the_file_is_emptied),
-       T(appends_that_find_no_space_are_an_error_once),
-       T(appends_that_went_with_the_session_are_an_error_once),
-       T(more_than_a_transaction_takes_is_divided_between_appends))
+T_MAIN()

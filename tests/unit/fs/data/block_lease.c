@@ -114,9 +114,4 @@ TEST(after_a_timeout_one_lease_asks_each_shard_alone)
     pair_end(&w);
 }
 
-T_MAIN(T(a_changed_block_ends_the_lease_before_the_version_goes_up),
-       T(blocks_of_other_files_may_change), T(a_new_leader_has_promised_nothing_of_the_blocks),
-       T(without_promises_there_is_no_lease), T(blocks_that_cannot_be_read_get_a_lease),
-       T(the_lease_of_a_huge_file_takes_one_request_for_each_group),
-       T(the_lease_of_a_huge_file_covers_every_shard),
-       T(after_a_timeout_one_lease_asks_each_shard_alone))
+T_MAIN()

@@ -515,24 +515,4 @@ TEST(the_stripes_of_a_clone_are_on_the_nodes_of_its_source)
     world_end(&w);
 }
 
-T_MAIN(T(a_clone_has_the_bytes_and_holes_of_its_source_on_all_mounts),
-       T(a_clone_of_a_clone_takes_one_write_for_each_stripe_and_two_more),
-       T(source_and_clone_are_changed_and_reclaimed_separately),
-       T(buffered_writes_of_the_source_are_cloned), T(a_target_keeps_its_links_and_may_have_none),
-       T(a_write_that_another_mount_has_buffered_lands_on_top_of_the_clone),
-       T(what_cannot_be_cloned_is_refused_without_a_request),
-       T(a_setuid_target_is_left_to_ordinary_writes),
-       T(a_clone_continues_in_pieces_that_end_with_a_block),
-       T(garbage_of_the_target_shows_neither_in_holes_nor_in_the_gap),
-       T(garbage_of_the_source_does_not_show_when_the_clone_grows),
-       T(a_source_that_is_truncated_meanwhile_is_not_cloned_as_zeros),
-       T(a_source_that_grows_or_is_unlinked_meanwhile_is_cloned),
-       T(a_target_that_another_mount_rewrites_meanwhile_keeps_that_and_no_stray_block),
-       T(a_crash_at_any_write_leaves_the_target_as_it_was_and_leaks_nothing),
-       T(a_clone_that_is_rewritten_on_a_full_disk_gets_its_old_contents_back),
-       T(a_source_that_was_rolled_back_is_cloned_with_its_old_contents),
-       T(a_failed_clone_leaves_the_rollback_to_the_writes_that_follow),
-       T(old_contents_are_given_up_for_a_whole_clone_but_not_for_a_piece_if_space_is_short),
-       T(a_loss_that_the_kernel_may_have_hidden_is_reported_again_by_the_next_call),
-       T(a_file_is_cloned_from_a_snapshot_until_that_is_removed),
-       T(the_stripes_of_a_clone_are_on_the_nodes_of_its_source))
+T_MAIN()

@@ -107,8 +107,4 @@ TEST(another_version_is_a_miss)
     content_cache_destroy(t);
 }
 
-T_MAIN(T(what_was_written_here_is_read_without_a_request),
-       T(so_are_contents_of_which_a_part_was_written_later),
-       T(so_are_contents_that_replaced_others), T(what_another_mount_writes_is_seen),
-       T(truncated_bytes_are_gone), T(the_least_recently_used_file_is_evicted_first),
-       T(another_version_is_a_miss))
+T_MAIN()

@@ -626,18 +626,4 @@ TEST(a_stamp_is_noticed_however_many_versions_have_passed)
         }
 }
 
-T_MAIN(T(blocks_are_sent_once_while_another_mount_updates_a_header),
-       T(blocks_below_the_size_are_sent_once_while_the_file_grows),
-       T(a_repeated_transaction_counts_each_filled_hole_once),
-       T(blocks_are_sent_again_while_older_mounts_may_remove_them_without_a_stamp),
-       T(a_mount_that_has_missed_two_levels_removes_no_blocks_unnoticed),
-       T(nor_does_its_truncation), T(no_change_at_any_step_of_a_flush_spoils_the_file_or_its_usage),
-       T(nor_do_random_changes_at_many_steps),
-       T(blocks_of_a_session_that_has_timed_out_are_not_shown),
-       T(a_flush_ends_although_it_loses_every_compare_outside_its_turns),
-       T(so_does_a_truncation_that_has_to_look_for_garbage), T(so_does_an_append),
-       T(an_append_that_follows_a_conflict_begins_with_a_turn),
-       T(a_change_that_has_become_moot_gives_its_turn_up), T(a_mount_alone_asks_for_no_turn),
-       T(nor_if_it_changes_the_file_in_other_ways_between_appends),
-       T(a_hole_can_be_read_while_another_mount_stamps_without_a_pause),
-       T(a_stamp_is_noticed_however_many_versions_have_passed))
+T_MAIN()

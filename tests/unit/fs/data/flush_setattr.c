@@ -210,11 +210,4 @@ TEST(a_change_that_was_begun_before_the_session_ended_fails_and_newer_data_does_
     pair_end(&w);
 }
 
-T_MAIN(T(a_chown_that_changes_nothing_costs_none_if_another_change_follows),
-       T(it_is_seen_elsewhere_when_the_file_is_closed),
-       T(a_file_out_of_an_archive_costs_four_transactions),
-       T(a_chmod_after_a_write_leaves_the_time_of_the_write),
-       T(a_chown_drops_the_setuid_bit_that_another_mount_sets_meanwhile),
-       T(a_change_that_finds_no_space_is_reported_and_so_is_the_loss_of_the_data),
-       T(what_has_its_date_has_all_of_its_data),
-       T(a_change_that_was_begun_before_the_session_ended_fails_and_newer_data_does_not))
+T_MAIN()

@@ -210,13 +210,4 @@ TEST(a_file_that_is_cut_within_a_lost_inline_block_can_grow_again)
     pair_end(&w);
 }
 
-T_MAIN(T(a_hole_takes_nothing), T(a_file_without_holes_takes_its_size),
-       T(what_is_punched_is_given_back), T(an_append_behind_a_hole_is_counted),
-       T(a_file_that_nobody_counted_takes_its_size_until_it_is_changed),
-       T(nothing_is_counted_while_there_are_older_mounts), T(a_wrong_count_comes_right),
-       T(data_and_holes_are_found), T(what_is_written_here_is_data_at_once),
-       T(the_end_of_a_full_file_is_found_without_a_search),
-       T(a_file_with_holes_is_overwritten_without_reading_its_blocks),
-       T(a_file_is_cut_within_a_block_without_reading_it),
-       T(a_file_that_is_cut_within_a_lost_inline_block_is_freed_behind_it),
-       T(a_file_that_is_cut_within_a_lost_inline_block_can_grow_again))
+T_MAIN()

@@ -307,21 +307,4 @@ TEST(with_too_many_marks_none_is_forgotten_and_no_write_is_buffered)
     pair_end(&w);
 }
 
-T_MAIN(T(no_call_shows_a_lost_write_as_old_data_or_as_the_end_of_the_file),
-       T(a_file_gets_no_new_name_until_its_loss_is_reported), T(a_clone_does_not_copy_the_old_data),
-       T(a_write_that_fails_in_its_own_call_marks_nothing),
-       T(an_updater_keeps_the_mark_and_each_of_its_fsyncs_fails),
-       T(an_updater_overwrites_until_its_fsync_has_failed_and_then_only_extends),
-       T(neither_the_failed_write_of_an_updater_nor_its_later_ones_are_a_report),
-       T(a_log_is_written_read_and_rotated_after_one_error_beside_a_reader),
-       T(output_with_a_failed_write_replaces_no_file_even_after_its_mark_has_ended),
-       T(a_hole_that_this_mount_punches_is_no_report),
-       T(an_updater_whose_fsync_has_failed_punches_no_hole),
-       T(a_marked_log_grows_with_the_appends_of_a_later_open), T(resume_reports_all_losses),
-       T(a_later_change_by_another_mount_is_a_report),
-       T(a_truncation_ends_the_mark_only_if_it_cuts_off_all_that_was_lost),
-       T(sqlite_can_reset_an_index_that_has_lost_a_mapped_page),
-       T(an_unlock_that_leaves_other_locks_does_not_fail_for_its_flush),
-       T(a_rewrite_ends_the_mark_unless_it_is_rolled_back),
-       T(a_deleted_file_keeps_its_mark_until_it_is_closed),
-       T(with_too_many_marks_none_is_forgotten_and_no_write_is_buffered))
+T_MAIN()

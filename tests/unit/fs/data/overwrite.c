@@ -300,17 +300,4 @@ TEST(old_contents_that_cannot_be_read_are_replaced)
     pair_end(&w);
 }
 
-T_MAIN(T(contents_of_any_size_replace_the_old_ones_if_they_fit_into_that_space_and_what_is_left),
-       T(so_do_contents_that_are_longer_than_a_buffer), T(so_do_contents_with_holes),
-       T(so_do_larger_blocks_if_there_is_space_for_the_difference),
-       T(a_program_that_goes_on_after_enospc_writes_into_an_empty_file),
-       T(contents_that_are_too_long_to_stay_buffered_leave_the_old_ones),
-       T(no_crash_mixes_old_and_new), T(contents_that_end_with_zeros_have_all_of_them),
-       T(incomplete_contents_stay_buffered_until_they_can_take_the_space),
-       T(deferred_contents_that_were_stored_later_can_still_be_rolled_back),
-       T(deferred_contents_are_not_lost_when_the_old_ones_expire),
-       T(they_do_not_stay_buffered_when_memory_is_short),
-       T(a_close_before_the_first_write_keeps_the_old_contents_saved),
-       T(other_mounts_never_see_the_old_contents_while_their_space_is_reused),
-       T(what_another_mount_syncs_at_any_step_of_that_stays),
-       T(old_contents_that_cannot_be_read_are_replaced))
+T_MAIN()

@@ -174,14 +174,4 @@ TEST(a_mount_whose_session_ends_leaves_the_file_empty_and_nothing_else)
     pair_end(&w);
 }
 
-T_MAIN(T(every_mount_sees_the_empty_file_when_open_returns),
-       T(ftruncate_removes_what_both_mounts_wrote_before),
-       T(what_another_mount_syncs_after_a_truncation_stays),
-       T(it_stays_if_the_first_mount_writes_nothing),
-       T(what_another_mount_appends_after_a_truncation_begins_the_file),
-       T(a_small_file_is_rewritten_with_two_transactions),
-       T(a_file_is_emptied_on_a_full_disk_and_its_space_is_freed),
-       T(an_open_that_truncates_does_not_inherit_the_error_of_another_handle),
-       T(ftruncate_saves_the_old_contents_too_and_a_second_one_keeps_them),
-       T(setuid_goes_with_the_old_contents), T(what_is_written_far_behind_shows_no_old_bytes),
-       T(a_mount_whose_session_ends_leaves_the_file_empty_and_nothing_else))
+T_MAIN()

@@ -447,26 +447,4 @@ TEST(a_file_that_is_removed_takes_old_and_new_contents_along)
     pair_end(&w);
 }
 
-T_MAIN(T(contents_that_outgrow_the_disk_leave_the_old_ones),
-       T(their_space_is_free_when_the_new_ones_are_complete),
-       T(what_was_reclaimed_already_takes_nothing_of_the_new_contents_along),
-       T(so_it_is_when_the_file_was_only_emptied),
-       T(it_comes_back_though_a_reader_has_closed_the_file_meanwhile),
-       T(what_was_synced_stays_though_there_is_no_space_for_more),
-       T(what_another_mount_wrote_meanwhile_stays),
-       T(it_stays_though_the_first_one_wrote_a_little_after_that),
-       T(a_log_that_was_written_for_long_stays),
-       T(a_program_that_goes_on_after_that_writes_into_an_empty_file),
-       T(it_does_not_come_back_under_another_session),
-       T(a_mount_that_reads_while_the_contents_are_exchanged_reads_one_of_them),
-       T(of_two_mounts_that_rewrite_a_file_only_the_second_one_rolls_back),
-       T(a_program_that_goes_on_does_not_truncate_what_another_mount_has_synced_since),
-       T(a_program_that_opens_the_restored_file_writes_into_the_old_contents),
-       T(a_rollback_counts_as_a_truncation),
-       T(old_contents_that_come_back_are_not_taken_for_stray_blocks),
-       T(what_is_written_while_the_contents_are_exchanged_is_not_lost),
-       T(a_hole_that_is_made_while_the_contents_are_exchanged_is_there),
-       T(a_mount_that_knows_of_no_exchange_finds_the_new_contents_under_the_number_of_the_file),
-       T(restored_contents_have_a_time_of_their_own), T(a_file_is_open_before_it_is_emptied),
-       T(what_comes_after_the_holder_was_reclaimed_leaves_nothing_behind),
-       T(a_file_that_is_removed_takes_old_and_new_contents_along))
+T_MAIN()

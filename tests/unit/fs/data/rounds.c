@@ -126,9 +126,4 @@ TEST(small_writes_in_one_stripe_share_requests_and_are_all_counted)
     pair_end(&w);
 }
 
-T_MAIN(T(all_blocks_of_a_full_buffer_are_in_flight_together),
-       T(a_file_that_grows_by_full_buffers_needs_no_round_for_hi),
-       T(cutting_off_a_hole_takes_one_round_for_all_its_stripes),
-       T(growing_over_a_hole_takes_one_round_for_all_its_stripes), T(so_does_a_write_behind_a_hole),
-       T(blocks_among_the_holes_are_found_and_freed),
-       T(small_writes_in_one_stripe_share_requests_and_are_all_counted))
+T_MAIN()

@@ -200,10 +200,4 @@ TEST(an_interrupted_write_no_longer_waits_for_its_buffer)
     pair_end(&p);
 }
 
-T_MAIN(T(one_commit_ends_all_its_writes_while_the_slot_stays_taken),
-       T(each_write_of_a_failed_commit_fails_and_none_marks_the_file),
-       T(each_write_fails_whose_session_is_evicted),
-       T(each_write_fails_that_is_stored_and_then_rolled_back),
-       T(a_mapped_page_in_a_failed_commit_marks_the_file),
-       T(a_write_across_blocks_shares_no_flush_of_several_transactions),
-       T(an_interrupted_write_no_longer_waits_for_its_buffer))
+T_MAIN()

@@ -141,8 +141,4 @@ TEST(a_request_that_fails_is_reported_and_leaves_no_hole)
     }
 }
 
-T_MAIN(T(the_next_buffer_is_sent_before_the_last_is_finished),
-       T(a_small_file_that_was_saved_meanwhile_causes_no_pause), T(each_block_is_counted_once),
-       T(another_mount_sees_only_whole_buffers),
-       T(blocks_that_another_mount_takes_for_garbage_are_written_again),
-       T(a_request_that_fails_is_reported_and_leaves_no_hole))
+T_MAIN()

@@ -319,21 +319,4 @@ TEST(space_is_expected_for_as_long_as_removals_wait_for_an_answer)
     pair_end(&w);
 }
 
-T_MAIN(T(every_close_reports_a_loss_and_leaves_it_to_fsync),
-       T(fsync_reports_a_loss_that_a_write_has_reported), T(a_direct_write_leaves_a_loss_to_fsync),
-       T(so_does_the_page_of_a_mapping), T(every_close_reports_a_lost_page_until_fsync_has),
-       T(a_page_that_was_never_buffered_is_a_loss_for_a_later_open_too),
-       T(a_synchronous_write_that_has_failed_can_be_repeated),
-       T(the_first_fsync_of_a_later_open_reports_a_loss),
-       T(many_earlier_losses_do_not_hide_a_new_one), T(a_file_that_is_saved_again_has_no_loss),
-       T(a_truncation_by_a_descriptor_that_has_written_is_final),
-       T(so_is_that_of_a_log_that_sqlite_has_left),
-       T(an_editor_that_opens_for_reading_and_writing_gets_the_old_contents_back),
-       T(the_late_release_of_an_earlier_save_does_not_end_the_protection),
-       T(on_a_full_disk_the_write_itself_fails_and_nothing_is_lost),
-       T(a_rewrite_buffers_only_what_the_old_contents_have_space_for),
-       T(the_first_write_after_a_pause_learns_that_the_disk_has_filled),
-       T(after_a_pause_too_short_to_fill_the_disk_no_write_waits_for_the_nodes),
-       T(a_short_text_can_grow_on_a_full_disk), T(a_rewrite_does_not_count_on_the_space_of_a_hole),
-       T(a_rewrite_reuses_old_blocks_in_whichever_shards_they_lie),
-       T(space_is_expected_for_as_long_as_removals_wait_for_an_answer))
+T_MAIN()

@@ -202,11 +202,4 @@ TEST(a_small_file_without_a_name_is_not_read)
     pair_end(&p);
 }
 
-T_MAIN(T(a_pinned_file_comes_from_the_node_with_one_loan_for_each_stripe),
-       T(a_clone_comes_from_the_node_too), T(transactions_read_what_the_node_does_not_lend),
-       T(transactions_read_what_the_disk_of_the_node_does_not_give),
-       T(a_reader_borrows_again_what_the_node_has_recalled),
-       T(a_reader_that_jumps_gets_a_loan_from_its_new_place_on),
-       T(a_reader_gets_what_was_added_to_the_file_since_its_first_read),
-       T(a_small_file_and_its_attributes_take_one_request),
-       T(a_small_file_without_a_name_is_not_read))
+T_MAIN()

@@ -203,26 +203,27 @@ TEST(a_statx_comes_as_a_getattr_and_is_answered_with_the_birth_time)
     assert_int_equal(attr_replies, 1);
 }
 
+/* Since the program started, so it includes the requests of other tests. */
+static uint64_t requests_counted(const char *operation)
+{
+    g_autoptr(GString) text = g_string_new(NULL);
+    g_autofree char *series = g_strdup_printf("_count{operation=\"%s\"} ", operation);
+
+    op_stats_write(&(struct exposition){.out = text});
+    T_CONTAINS(text->str, series);
+    return g_ascii_strtoull(strstr(text->str, series) + strlen(series), NULL, 10);
+}
+
 TEST(a_request_counts_once_and_only_if_it_gets_an_answer)
 {
     struct fuse_write_in write = {.size = 3000};
-    g_autoptr(GString) text = g_string_new(NULL);
-    struct exposition e = {.out = text};
+    const uint64_t writes = requests_counted("write"), others = requests_counted("other");
 
     hear(FUSE_WRITE, &write, sizeof(write));
     op_stats_end();
     hear(FUSE_INTERRUPT, &write, sizeof(struct fuse_interrupt_in));
-    op_stats_write(&e);
-    T_CONTAINS(text->str, "_count{operation=\"write\"} 1\n");
-    T_CONTAINS(text->str, "_count{operation=\"other\"} 0\n");
+    assert_int_equal(requests_counted("write"), writes + 1);
+    assert_int_equal(requests_counted("other"), others);
 }
 
-T_MAIN(T(the_kernel_says_whether_an_acl_clears_sgid),
-       T(a_request_counts_once_and_only_if_it_gets_an_answer),
-       T(a_statx_comes_as_a_getattr_and_is_answered_with_the_birth_time),
-       T(the_kernel_hears_of_what_libfuse_does_not_know),
-       T(an_older_kernel_is_asked_for_nothing_that_it_does_not_offer),
-       T(idmap_is_refused_if_the_kernel_does_not_offer_it),
-       T(the_short_init_of_linux_5_15_gets_our_flags_too),
-       T(the_kernel_says_who_may_not_leave_suid_on_what_he_changes),
-       T(a_file_without_a_name_comes_as_a_create))
+T_MAIN()

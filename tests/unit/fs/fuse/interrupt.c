@@ -168,14 +168,4 @@ TEST(a_sigint_that_a_daemon_handles_ends_nothing)
     assert_int_equal(after(REQUEST_CHANGES, HOUR, HOUR), VERDICT_WAIT);
 }
 
-T_MAIN(T(a_handled_sigint_ends_only_what_has_no_effect), T(an_exit_waits_while_its_flush_advances),
-       T(an_exit_without_progress_waits_once),
-       T(a_thread_that_a_normal_exit_has_killed_waits_for_the_files),
-       T(the_next_process_with_the_same_number_waits_again),
-       T(any_signal_of_a_hidden_caller_counts_after_ten_seconds),
-       T(no_signal_ends_a_lock_request_in_its_first_200_ms),
-       T(one_that_waits_for_the_cluster_gets_three_seconds_unless_it_is_killed),
-       T(the_getattr_after_a_create_belongs_to_that_change),
-       T(a_change_overrules_a_withdrawal_in_either_order),
-       T(an_abort_overrules_a_change_in_either_order),
-       T(a_sigint_that_a_daemon_handles_ends_nothing))
+T_MAIN()

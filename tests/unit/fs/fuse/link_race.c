@@ -116,7 +116,4 @@ TEST(the_new_count_waits_until_the_unlinking_thread_has_run)
     assert_int_equal(runnable, 0);
 }
 
-T_MAIN(T(a_name_that_is_replaced_at_both_tries_is_linked_as_it_is_then),
-       T(no_file_is_linked_that_the_kernel_might_have_refused),
-       T(a_descriptor_of_a_replaced_file_links_no_other_file),
-       T(the_new_count_waits_until_the_unlinking_thread_has_run))
+T_MAIN()

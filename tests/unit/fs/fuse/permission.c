@@ -120,7 +120,4 @@ TEST(a_former_owner_changes_no_acl)
     assert_int_equal(permission_check_acl(&r, 5, ACL_XATTR_ACCESS), 0);
 }
 
-T_MAIN(T(a_former_owner_changes_no_acl), T(the_mode_of_the_file_decides),
-       T(capabilities_count_whatever_the_uid), T(the_kernel_decides_where_unknown_groups_matter),
-       T(a_program_that_may_be_running_is_not_truncated), T(nothing_but_a_regular_file_is_opened),
-       T(a_sticky_directory_protects_as_this_kernel_is_set_to))
+T_MAIN()

@@ -117,9 +117,4 @@ TEST(a_call_that_is_known_not_to_rename_finds_the_file)
     assert_false(apart);
 }
 
-T_MAIN(T(two_names_of_a_file_that_it_never_had_at_one_moment_are_looked_for_again),
-       T(two_links_of_a_file_are_found),
-       T(a_directory_that_was_moved_and_is_found_late_gets_an_alias),
-       T(a_directory_that_is_found_late_where_it_was_is_found),
-       T(a_call_that_is_known_to_rename_gets_an_alias_and_no_error),
-       T(a_call_that_is_known_not_to_rename_finds_the_file))
+T_MAIN()

@@ -92,14 +92,14 @@ static enum fate fate_in_next_process(void)
     return fate;
 }
 
-TEST(a_change_that_was_only_read_is_served)
+TEST_WITH(a_change_that_was_only_read_is_served, set_up, tear_down)
 {
     request(FUSE_WRITE, KIB(64));
     read_and_die(false, SIGKILL);
     assert_int_equal(fate_in_next_process(), SERVED);
 }
 
-TEST(a_change_that_was_started_gets_eio)
+TEST_WITH(a_change_that_was_started_gets_eio, set_up, tear_down)
 {
     request(FUSE_MKDIR, 100);
     read_and_die(true, SIGKILL);
@@ -117,7 +117,7 @@ static void interrupt_long_wait(void)
 }
 
 /* After EINTR, a program would make it again. */
-TEST(a_change_that_was_started_gets_eio_if_a_signal_ends_its_wait)
+TEST_WITH(a_change_that_was_started_gets_eio_if_a_signal_ends_its_wait, set_up, tear_down)
 {
     struct fuse_out_header out = {0};
     request(FUSE_MKDIR, 100);
@@ -129,7 +129,7 @@ TEST(a_change_that_was_started_gets_eio_if_a_signal_ends_its_wait)
     assert_int_equal(out.error, -EIO);
 }
 
-TEST(a_flush_that_is_given_up_during_a_restart_logs_its_file)
+TEST_WITH(a_flush_that_is_given_up_during_a_restart_logs_its_file, set_up, tear_down)
 {
     const int log = memfd_create("log", 0);
     char text[256] = "";
@@ -143,14 +143,14 @@ TEST(a_flush_that_is_given_up_during_a_restart_logs_its_file)
     T_OK(close(log));
 }
 
-TEST(a_forget_is_not_repeated)
+TEST_WITH(a_forget_is_not_repeated, set_up, tear_down)
 {
     request(FUSE_FORGET, 48);
     read_and_die(true, SIGKILL);
     assert_int_equal(fate_in_next_process(), DROPPED);
 }
 
-TEST(a_wait_for_a_lock_is_repeated_unchanged_after_any_number_of_kills)
+TEST_WITH(a_wait_for_a_lock_is_repeated_unchanged_after_any_number_of_kills, set_up, tear_down)
 {
     request(FUSE_SETLKW, 100);
     for (int i = 0; i < 5; i++)
@@ -158,7 +158,7 @@ TEST(a_wait_for_a_lock_is_repeated_unchanged_after_any_number_of_kills)
     assert_int_equal(fate_in_next_process(), SERVED);
 }
 
-TEST(a_request_whose_thread_has_crashed_twice_gets_eio)
+TEST_WITH(a_request_whose_thread_has_crashed_twice_gets_eio, set_up, tear_down)
 {
     request(FUSE_LOOKUP, 100);
     read_and_die(true, SIGABRT);
@@ -167,7 +167,7 @@ TEST(a_request_whose_thread_has_crashed_twice_gets_eio)
 }
 
 /* A guest interrupts those at its node. That would cancel the unlock of a RELEASE. */
-TEST(an_unfinished_release_is_no_lock_request)
+TEST_WITH(an_unfinished_release_is_no_lock_request, set_up, tear_down)
 {
     request(FUSE_RELEASE, 100);
     read_and_die(true, SIGKILL);
@@ -187,21 +187,20 @@ static bool pauses_during(uint32_t opcode)
     return paused;
 }
 
-TEST(a_pause_waits_for_a_change_but_not_for_a_lock)
+TEST_WITH(a_pause_waits_for_a_change_but_not_for_a_lock, set_up, tear_down)
 {
     start();
     assert_false(pauses_during(FUSE_MKDIR));
     assert_true(pauses_during(FUSE_SETLKW));
 }
 
-TEST(a_pause_waits_for_a_close_which_may_submit_a_job)
+TEST_WITH(a_pause_waits_for_a_close_which_may_submit_a_job, set_up, tear_down)
 {
     start();
     assert_false(pauses_during(FUSE_FLUSH));
 }
 
-#define FIXED(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-TEST(an_unknown_request_gets_enosys_and_reaches_no_handler)
+TEST_WITH(an_unknown_request_gets_enosys_and_reaches_no_handler, set_up, tear_down)
 {
     const uint32_t copy_file_range_64 = 53;
     struct fuse_out_header out;
@@ -216,13 +215,4 @@ TEST(an_unknown_request_gets_enosys_and_reaches_no_handler)
     assert_int_equal(out.error, -ENOSYS);
 }
 
-T_MAIN(FIXED(a_change_that_was_only_read_is_served), FIXED(a_change_that_was_started_gets_eio),
-       FIXED(a_change_that_was_started_gets_eio_if_a_signal_ends_its_wait),
-       FIXED(a_flush_that_is_given_up_during_a_restart_logs_its_file),
-       FIXED(a_forget_is_not_repeated),
-       FIXED(a_wait_for_a_lock_is_repeated_unchanged_after_any_number_of_kills),
-       FIXED(a_request_whose_thread_has_crashed_twice_gets_eio),
-       FIXED(an_unfinished_release_is_no_lock_request),
-       FIXED(a_pause_waits_for_a_change_but_not_for_a_lock),
-       FIXED(a_pause_waits_for_a_close_which_may_submit_a_job),
-       FIXED(an_unknown_request_gets_enosys_and_reaches_no_handler))
+T_MAIN()

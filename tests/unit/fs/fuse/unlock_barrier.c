@@ -307,17 +307,4 @@ TEST(an_unlock_waits_for_a_long_teardown_only_while_pages_are_written)
     T_OK(lock(F_UNLCK));
 }
 
-T_MAIN(T(an_unlock_waits_only_for_writers_that_have_ended),
-       T(so_do_a_downgrade_and_the_unlock_of_a_part), T(so_does_the_release_of_the_locked_handle),
-       T(a_close_waits_for_its_own_process_unless_that_is_seen_to_live),
-       T(a_hidden_writer_counts_as_ended_after_an_abort),
-       T(a_close_by_a_process_without_the_lock_waits_for_nothing),
-       T(a_writer_that_has_closed_its_file_is_forgotten), T(a_brief_lock_reads_nothing_from_proc),
-       T(unlocks_of_parts_in_quick_succession_read_it_once),
-       T(an_unlock_waits_for_a_change_that_has_outlived_its_process_and_for_its_transaction),
-       T(a_lock_waits_for_the_close_of_an_owner_with_the_same_id),
-       T(after_a_restart_inherited_locks_wait_for_inherited_writes),
-       T(a_process_that_inherits_that_id_is_refused_only_what_conflicts_and_unlocks_nothing),
-       T(a_later_lock_of_the_same_owner_on_other_bytes_waits_for_nothing),
-       T(a_process_with_many_files_is_looked_up_once),
-       T(an_unlock_waits_for_a_long_teardown_only_while_pages_are_written))
+T_MAIN()

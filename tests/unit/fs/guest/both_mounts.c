@@ -344,7 +344,7 @@ static struct step draw_step(struct rng *rng)
     return s;
 }
 
-TEST(random_calls_and_losses_give_the_same_errors_and_sizes)
+TEST_WITH(random_calls_and_losses_give_the_same_errors_and_sizes, set_up_both, tear_down_both)
 {
     struct rng rng = t_rng();
 
@@ -367,7 +367,7 @@ static void lose_second_half(void)
     T_ERRNO(EIO, STEP(CLOSE));
 }
 
-TEST(an_append_counts_behind_the_lost_bytes)
+TEST_WITH(an_append_counts_behind_the_lost_bytes, set_up_both, tear_down_both)
 {
     lose_second_half();
     T_OK(STEP(OPEN, .flags = O_WRONLY | O_APPEND));
@@ -375,7 +375,7 @@ TEST(an_append_counts_behind_the_lost_bytes)
     assert_int_equal(STEP(SIZE), 250);
 }
 
-TEST(a_failed_truncation_reports_a_loss_as_a_failed_write_does)
+TEST_WITH(a_failed_truncation_reports_a_loss_as_a_failed_write_does, set_up_both, tear_down_both)
 {
     T_OK(STEP(OPEN, .flags = O_WRONLY));
     T_COUNT(STEP(WRITE, .at = 100, .n = 100));
@@ -418,7 +418,8 @@ static void read_old_contents(void)
     T_OK(STEP(CLOSE));
 }
 
-TEST(a_restored_file_replaces_another_if_a_write_has_returned_edquot)
+TEST_WITH(a_restored_file_replaces_another_if_a_write_has_returned_edquot, set_up_both,
+          tear_down_both)
 {
     for (int mode = O_WRONLY; mode <= O_RDWR; mode++) {
         exceed_quota(mode);
@@ -428,7 +429,8 @@ TEST(a_restored_file_replaces_another_if_a_write_has_returned_edquot)
 }
 
 /* prog >f.new && cat f.new && mv f.new f */
-TEST(a_restore_that_only_close_reports_replaces_no_file_even_after_a_read)
+TEST_WITH(a_restore_that_only_close_reports_replaces_no_file_even_after_a_read, set_up_both,
+          tear_down_both)
 {
     restore_on_full_disk(O_WRONLY);
     T_ERRNO(ENOSPC, STEP(CLOSE));
@@ -438,7 +440,8 @@ TEST(a_restore_that_only_close_reports_replaces_no_file_even_after_a_read)
     T_ERRNO(EIO, STEP(REPLACE));
 }
 
-TEST(a_rewrite_that_goes_on_after_a_restore_does_not_hide_its_hole)
+TEST_WITH(a_rewrite_that_goes_on_after_a_restore_does_not_hide_its_hole, set_up_both,
+          tear_down_both)
 {
     restore_on_full_disk(O_RDWR);
     T_ERRNO(ENOSPC, STEP(WRITE, .at = 550, .n = 50));
@@ -450,7 +453,7 @@ TEST(a_rewrite_that_goes_on_after_a_restore_does_not_hide_its_hole)
 }
 
 /* The kernel would answer "end of file" by itself. */
-TEST(a_restored_file_shows_its_writer_the_size_that_was_written)
+TEST_WITH(a_restored_file_shows_its_writer_the_size_that_was_written, set_up_both, tear_down_both)
 {
     T_OK(STEP(OPEN, .flags = O_RDWR | O_TRUNC));
     T_COUNT(STEP(WRITE, .n = 1000));
@@ -459,19 +462,11 @@ TEST(a_restored_file_shows_its_writer_the_size_that_was_written)
     assert_int_equal(STEP(SIZE), 1000);
 }
 
-TEST(a_restore_does_not_confirm_an_earlier_loss)
+TEST_WITH(a_restore_does_not_confirm_an_earlier_loss, set_up_both, tear_down_both)
 {
     lose_second_half();
     exceed_quota(O_WRONLY);
     T_ERRNO(EIO, STEP(REPLACE));
 }
 
-#define BOTH(name) cmocka_unit_test_setup_teardown(name, set_up_both, tear_down_both)
-T_MAIN(BOTH(random_calls_and_losses_give_the_same_errors_and_sizes),
-       BOTH(an_append_counts_behind_the_lost_bytes),
-       BOTH(a_failed_truncation_reports_a_loss_as_a_failed_write_does),
-       BOTH(a_restored_file_replaces_another_if_a_write_has_returned_edquot),
-       BOTH(a_restore_that_only_close_reports_replaces_no_file_even_after_a_read),
-       BOTH(a_rewrite_that_goes_on_after_a_restore_does_not_hide_its_hole),
-       BOTH(a_restored_file_shows_its_writer_the_size_that_was_written),
-       BOTH(a_restore_does_not_confirm_an_earlier_loss))
+T_MAIN()

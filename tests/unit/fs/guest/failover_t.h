@@ -38,4 +38,3 @@ char *large_text(char c);   /* 200 KiB; g_free */
 
 int set_up(void **state);
 int tear_down(void **state);
-#define MOUNTED(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)

@@ -338,15 +338,4 @@ TEST(a_mount_may_end_while_it_is_used)
     node_end(&n);
 }
 
-T_MAIN(T(a_guest_writes_a_file_and_reads_it), T(its_directory_is_the_top_of_the_mount),
-       T(a_number_from_outside_opens_nothing), T(a_directory_below_its_own_is_found_by_its_number),
-       T(a_directory_below_one_that_it_may_not_search_is_not),
-       T(names_that_lead_elsewhere_are_refused), T(a_file_moves_within_the_mount_only),
-       T(jobs_are_not_there_for_guests), T(a_directory_that_is_not_there_or_a_link_is_said_so),
-       T(a_handle_of_another_mount_or_file_is_none), T(a_handle_does_what_it_was_opened_for),
-       T(a_guest_that_may_only_read_changes_nothing), T(a_silent_mount_loses_its_files),
-       T(an_empty_request_keeps_it_alive), T(an_unmounted_one_loses_them_at_once),
-       T(a_removed_file_stays_until_the_kernel_forgets_it),
-       T(an_open_file_outlives_what_the_kernel_forgets), T(a_mount_may_end_while_it_is_used),
-       T(one_certificate_leaves_open_files_to_others),
-       T(its_directory_may_be_removed_and_recreated))
+T_MAIN()

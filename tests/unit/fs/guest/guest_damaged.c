@@ -181,7 +181,4 @@ TEST(one_mount_has_so_many_open_files)
     node_end(&n);
 }
 
-T_MAIN(T(a_request_that_is_cut_short_is_refused), T(one_with_more_than_belongs_to_it_is_refused),
-       T(one_that_is_wrong_about_its_length_is_refused), T(one_that_is_not_known_is_said_so),
-       T(a_long_name_is_said_to_be_so), T(sizes_and_places_have_their_bounds),
-       T(one_certificate_has_so_many_mounts), T(one_mount_has_so_many_open_files))
+T_MAIN()

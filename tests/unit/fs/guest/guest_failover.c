@@ -43,14 +43,14 @@ static void stop_with_buffered_data(void)
 
 /* --- nothing is overwritten --- */
 
-TEST(a_node_that_lives_flushes_before_the_next_one_writes)
+TEST_WITH(a_node_that_lives_flushes_before_the_next_one_writes, set_up, tear_down)
 {
     T_OK(k_write(&program, f, fh, "old"));
     servers[1].state = HIDDEN;
     expect_new_data_to_stay();
 }
 
-TEST(it_also_flushes_a_buffer_that_another_guest_has_added_to)
+TEST_WITH(it_also_flushes_a_buffer_that_another_guest_has_added_to, set_up, tear_down)
 {
     struct volume_file *file = open_file(servers[1].m.v, f, O_RDWR);
     struct session_pin pin = {.session = client_session(servers[1].m.client)};
@@ -64,14 +64,14 @@ TEST(it_also_flushes_a_buffer_that_another_guest_has_added_to)
     volume_file_close(file);
 }
 
-TEST(a_node_that_lives_refuses_a_late_change)
+TEST_WITH(a_node_that_lives_refuses_a_late_change, set_up, tear_down)
 {
     abandon_unlink();
     servers[1].state = HIDDEN;
     expect_new_file_to_stay();
 }
 
-TEST(a_node_that_has_forgotten_the_mount_refuses_a_late_change)
+TEST_WITH(a_node_that_has_forgotten_the_mount_refuses_a_late_change, set_up, tear_down)
 {
     abandon_unlink();
     servers[1].state = HIDDEN;
@@ -79,7 +79,7 @@ TEST(a_node_that_has_forgotten_the_mount_refuses_a_late_change)
     expect_new_file_to_stay();
 }
 
-TEST(a_late_change_does_not_run_under_the_next_session)
+TEST_WITH(a_late_change_does_not_run_under_the_next_session, set_up, tear_down)
 {
     abandon_unlink();
     servers[1].state = STOPPED;
@@ -87,7 +87,7 @@ TEST(a_late_change_does_not_run_under_the_next_session)
     expect_new_file_to_stay();
 }
 
-TEST(a_running_write_is_not_buffered_under_the_next_session)
+TEST_WITH(a_running_write_is_not_buffered_under_the_next_session, set_up, tear_down)
 {
     struct volume *v = servers[1].m.v;
     struct session_pin pin = {.session = client_session(servers[1].m.client)};
@@ -105,7 +105,7 @@ TEST(a_running_write_is_not_buffered_under_the_next_session)
 
 /* --- who waits --- */
 
-TEST(changes_wait_for_the_session_of_a_stopped_node)
+TEST_WITH(changes_wait_for_the_session_of_a_stopped_node, set_up, tear_down)
 {
     stop_with_buffered_data();
     T_ERRNO(EINTR, change_mode());
@@ -113,7 +113,7 @@ TEST(changes_wait_for_the_session_of_a_stopped_node)
     expect_new_data_to_stay();
 }
 
-TEST(changes_wait_for_a_transaction_that_the_old_node_has_given_up)
+TEST_WITH(changes_wait_for_a_transaction_that_the_old_node_has_given_up, set_up, tear_down)
 {
     fake_fail_write(servers[1].m.client, 1, -ERR_CANCELED);
     T_ERRNO(EINTR, k_chmod(&program, f, 0666));
@@ -123,7 +123,7 @@ TEST(changes_wait_for_a_transaction_that_the_old_node_has_given_up)
     T_OK(change_mode());
 }
 
-TEST(the_old_node_answers_while_a_flush_is_stuck)
+TEST_WITH(the_old_node_answers_while_a_flush_is_stuck, set_up, tear_down)
 {
     struct vnode *vn CLEANUP(vnode_put) = vnode_get(servers[1].m.v, f);
 
@@ -135,7 +135,7 @@ TEST(the_old_node_answers_while_a_flush_is_stuck)
     expect_new_data_to_stay();
 }
 
-TEST(the_wait_survives_a_second_failover)
+TEST_WITH(the_wait_survives_a_second_failover, set_up, tear_down)
 {
     stop_with_buffered_data();
     T_ERRNO(EINTR, change_mode());
@@ -145,7 +145,7 @@ TEST(the_wait_survives_a_second_failover)
     T_OK(change_mode());
 }
 
-TEST(the_wait_survives_a_restart)
+TEST_WITH(the_wait_survives_a_restart, set_up, tear_down)
 {
     stop_with_buffered_data();
     restart_process();
@@ -156,7 +156,7 @@ TEST(the_wait_survives_a_restart)
     expect_new_data_to_stay();
 }
 
-TEST(a_reader_does_not_wait)
+TEST_WITH(a_reader_does_not_wait, set_up, tear_down)
 {
     uint64_t created;
 
@@ -169,7 +169,7 @@ TEST(a_reader_does_not_wait)
     T_OK(k_release(&program, f, fh));
 }
 
-TEST(a_mount_that_has_flushed_does_not_wait)
+TEST_WITH(a_mount_that_has_flushed_does_not_wait, set_up, tear_down)
 {
     T_OK(k_write(&program, f, fh, "old"));
     T_OK(k_flush(&program, f, fh, 1));
@@ -177,7 +177,7 @@ TEST(a_mount_that_has_flushed_does_not_wait)
     T_OK(change_mode());
 }
 
-TEST(an_earlier_reconnect_causes_no_wait)
+TEST_WITH(an_earlier_reconnect_causes_no_wait, set_up, tear_down)
 {
     abandon_unlink();
     relay_binding_resolve(nodes, 1, NULL);
@@ -206,7 +206,7 @@ static void expect_rewrite_to_succeed(struct kernel *k)
     assert_true(holds(observer.m.v, f, KIB(200), 'n'));
 }
 
-TEST(a_failover_does_not_fail_the_rewrite_of_another_guest)
+TEST_WITH(a_failover_does_not_fail_the_rewrite_of_another_guest, set_up, tear_down)
 {
     struct kernel neighbor = kernel_of(&observer, "/home", 12);
 
@@ -219,7 +219,7 @@ TEST(a_failover_does_not_fail_the_rewrite_of_another_guest)
     kernel_end(&neighbor);
 }
 
-TEST(a_reconnect_does_not_fail_a_rewrite)
+TEST_WITH(a_reconnect_does_not_fail_a_rewrite, set_up, tear_down)
 {
     begin_rewrite(&program);
     abandon_unlink();
@@ -229,7 +229,7 @@ TEST(a_reconnect_does_not_fail_a_rewrite)
 
 /* --- a mount that stays --- */
 
-TEST(a_change_succeeds_when_the_node_needs_a_new_session)
+TEST_WITH(a_change_succeeds_when_the_node_needs_a_new_session, set_up, tear_down)
 {
     fake_before_write_by(servers[1].m.client, pthread_self(), expire, NULL);
     T_COUNT(k_mkdir(&program, TOP, "d", 0755));
@@ -261,33 +261,17 @@ static void execute_and_stop(void)
     servers[1].state = STOPPED;
 }
 
-TEST(a_rename_that_the_lost_node_has_executed_succeeds)
+TEST_WITH(a_rename_that_the_lost_node_has_executed_succeeds, set_up, tear_down)
 {
     T_OK(rename_unanswered(execute_and_stop));
     assert_int_equal(k_lookup(&observer.lab, TOP, "g"), f);
 }
 
-TEST(a_rename_that_has_failed_does_not_take_effect_later)
+TEST_WITH(a_rename_that_has_failed_does_not_take_effect_later, set_up, tear_down)
 {
     T_ERRNO(EIO, rename_unanswered(hide));
     resume();
     assert_int_equal(k_lookup(&observer.lab, TOP, "f"), f);
 }
 
-T_MAIN(MOUNTED(a_rename_that_the_lost_node_has_executed_succeeds),
-       MOUNTED(a_rename_that_has_failed_does_not_take_effect_later),
-       MOUNTED(a_node_that_lives_flushes_before_the_next_one_writes),
-       MOUNTED(it_also_flushes_a_buffer_that_another_guest_has_added_to),
-       MOUNTED(a_node_that_lives_refuses_a_late_change),
-       MOUNTED(a_node_that_has_forgotten_the_mount_refuses_a_late_change),
-       MOUNTED(a_late_change_does_not_run_under_the_next_session),
-       MOUNTED(a_running_write_is_not_buffered_under_the_next_session),
-       MOUNTED(changes_wait_for_the_session_of_a_stopped_node),
-       MOUNTED(changes_wait_for_a_transaction_that_the_old_node_has_given_up),
-       MOUNTED(the_old_node_answers_while_a_flush_is_stuck),
-       MOUNTED(the_wait_survives_a_second_failover), MOUNTED(the_wait_survives_a_restart),
-       MOUNTED(a_reader_does_not_wait), MOUNTED(a_mount_that_has_flushed_does_not_wait),
-       MOUNTED(an_earlier_reconnect_causes_no_wait),
-       MOUNTED(a_failover_does_not_fail_the_rewrite_of_another_guest),
-       MOUNTED(a_reconnect_does_not_fail_a_rewrite),
-       MOUNTED(a_change_succeeds_when_the_node_needs_a_new_session))
+T_MAIN()

@@ -68,7 +68,7 @@ static void restart_and_write(void *arg UNUSED)
     T_EVENTUALLY(result != PENDING || count(&node.guests->fenced) == 1);
 }
 
-TEST(a_running_write_does_not_overwrite_a_newer_one)
+TEST_WITH(a_running_write_does_not_overwrite_a_newer_one, set_up, tear_down)
 {
     fake_after_read(node.m.client, restart_and_write, NULL);
     T_OK(k_write(&before, f, fh, "old"));
@@ -86,7 +86,7 @@ static void restart_write_and_interrupt(void *arg UNUSED)
     (void)await_result();
 }
 
-TEST(a_request_that_waits_for_an_old_one_can_be_interrupted)
+TEST_WITH(a_request_that_waits_for_an_old_one_can_be_interrupted, set_up, tear_down)
 {
     after.unique = 100;
     fake_after_read(node.m.client, restart_write_and_interrupt, NULL);
@@ -114,7 +114,7 @@ static void restart_and_make_directory(void *ret_waits)
 }
 
 /* Its group may be unavailable, and its caller was killed for that reason. */
-TEST(an_old_fsync_does_not_hold_up_other_files)
+TEST_WITH(an_old_fsync_does_not_hold_up_other_files, set_up, tear_down)
 {
     bool waits = true;
 
@@ -141,14 +141,14 @@ static void lose_data_in_interrupted_fsync(void)
     T_ERRNO(EIO, sync_file(&before));
 }
 
-TEST(the_next_fsync_reports_the_error_of_an_interrupted_one)
+TEST_WITH(the_next_fsync_reports_the_error_of_an_interrupted_one, set_up, tear_down)
 {
     lose_data_in_interrupted_fsync();
     T_ERRNO(EIO, sync_file(&after));
     T_OK(sync_file(&after));
 }
 
-TEST(close_reports_the_error_of_an_interrupted_fsync)
+TEST_WITH(close_reports_the_error_of_an_interrupted_fsync, set_up, tear_down)
 {
     lose_data_in_interrupted_fsync();
     T_ERRNO(EIO, k_flush(&after, f, fh, 1));
@@ -156,7 +156,7 @@ TEST(close_reports_the_error_of_an_interrupted_fsync)
     T_OK(k_flush(&after, f, fh, 1));
 }
 
-TEST(close_reports_the_loss_that_an_interrupted_write_has_found)
+TEST_WITH(close_reports_the_loss_that_an_interrupted_write_has_found, set_up, tear_down)
 {
     const struct fuse_write_in in = {
         .fh = fh, .size = sizeof("new"), .flags = guest_flags_encode(O_RDWR | O_DIRECT)};
@@ -168,7 +168,7 @@ TEST(close_reports_the_loss_that_an_interrupted_write_has_found)
     T_ERRNO(EIO, k_flush(&after, f, fh, 1));
 }
 
-TEST(a_file_with_such_an_error_is_not_handed_over)
+TEST_WITH(a_file_with_such_an_error_is_not_handed_over, set_up, tear_down)
 {
     const struct guest_leave_in in = {0};
 
@@ -177,7 +177,7 @@ TEST(a_file_with_such_an_error_is_not_handed_over)
     assert_int_equal(answer_of(&after).n, 0);
 }
 
-TEST(a_late_unlock_does_not_release_a_newer_lock)
+TEST_WITH(a_late_unlock_does_not_release_a_newer_lock, set_up, tear_down)
 {
     T_OK(k_lock(&after, FUSE_SETLK, f, fh, 1, F_WRLCK));
     T_ERRNO(GUEST_FENCED, k_lock(&before, FUSE_SETLK, f, fh, 1, F_UNLCK));
@@ -190,7 +190,7 @@ static void *wait_for_lock(void *arg UNUSED)
     return NULL;
 }
 
-TEST(an_old_wait_for_a_lock_is_cancelled)
+TEST_WITH(an_old_wait_for_a_lock_is_cancelled, set_up, tear_down)
 {
     T_OK(k_lock(&before, FUSE_SETLK, f, fh, 1, F_WRLCK));
     T_OK(pthread_create(&thread, NULL, wait_for_lock, NULL));
@@ -199,21 +199,11 @@ TEST(an_old_wait_for_a_lock_is_cancelled)
     T_ERRNO(GUEST_FENCED, await_result());
 }
 
-TEST(a_destroy_of_any_generation_ends_the_mount)
+TEST_WITH(a_destroy_of_any_generation_ends_the_mount, set_up, tear_down)
 {
     check_node();
     T_OK(ASK_OF(&before, FUSE_DESTROY, TOP, NULL));
     T_ERRNO(EIO, k_write(&after, f, fh, "x"));
 }
 
-#define RESTARTED(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-T_MAIN(RESTARTED(a_running_write_does_not_overwrite_a_newer_one),
-       RESTARTED(a_request_that_waits_for_an_old_one_can_be_interrupted),
-       RESTARTED(an_old_fsync_does_not_hold_up_other_files),
-       RESTARTED(the_next_fsync_reports_the_error_of_an_interrupted_one),
-       RESTARTED(close_reports_the_error_of_an_interrupted_fsync),
-       RESTARTED(close_reports_the_loss_that_an_interrupted_write_has_found),
-       RESTARTED(a_file_with_such_an_error_is_not_handed_over),
-       RESTARTED(a_late_unlock_does_not_release_a_newer_lock),
-       RESTARTED(an_old_wait_for_a_lock_is_cancelled),
-       RESTARTED(a_destroy_of_any_generation_ends_the_mount))
+T_MAIN()

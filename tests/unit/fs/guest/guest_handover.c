@@ -234,12 +234,4 @@ TEST(o_direct_of_arm64_and_x86_mean_the_same)
                      O_APPEND | arm_direct);
 }
 
-T_MAIN(T(an_open_file_is_flushed_and_goes_on), T(so_does_an_open_directory),
-       T(without_its_handle_a_directory_is_listed_only_if_it_could_be_opened),
-       T(a_listing_fails_once_the_guests_directory_is_renamed_or_replaced),
-       T(a_file_with_a_lock_gives_eio_through_all_its_handles), T(one_that_was_unlocked_goes_on),
-       T(a_file_without_a_name_gives_eio), T(the_next_node_opens_nothing_that_the_guest_may_not),
-       T(a_file_whose_last_fsync_has_failed_gives_eio), T(one_that_was_synced_since_goes_on),
-       T(a_list_that_is_cut_short_is_refused), T(a_stamp_changes_with_the_contents),
-       T(a_read_into_the_page_cache_is_never_short_before_the_end),
-       T(o_direct_of_arm64_and_x86_mean_the_same))
+T_MAIN()

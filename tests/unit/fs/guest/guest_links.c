@@ -80,7 +80,7 @@ static fs_ino make_far_dir(void)
 
 /* --- what keeps it open --- */
 
-TEST(it_survives_the_removal_of_its_directory_by_the_guest)
+TEST_WITH(it_survives_the_removal_of_its_directory_by_the_guest, set_up, tear_down)
 {
     remove_link(d, "f");
     T_OK(ASK_OF(guest, FUSE_RMDIR, TOP, "d"));
@@ -88,7 +88,7 @@ TEST(it_survives_the_removal_of_its_directory_by_the_guest)
     assert_string_equal(k_read(guest, f, fh), "old");
 }
 
-TEST(it_survives_a_rename_over_its_name)
+TEST_WITH(it_survives_a_rename_over_its_name, set_up, tear_down)
 {
     const struct fuse_rename_in in = {.newdir = d};
     make_file(second.v, d, "new");
@@ -96,7 +96,7 @@ TEST(it_survives_a_rename_over_its_name)
     assert_string_equal(k_read(guest, f, fh), "old");
 }
 
-TEST(it_survives_the_guests_own_changes)
+TEST_WITH(it_survives_the_guests_own_changes, set_up, tear_down)
 {
     remove_link(d, "f");
     T_OK(k_lock(guest, FUSE_SETLK, f, fh, 1, F_WRLCK));
@@ -107,7 +107,7 @@ TEST(it_survives_the_guests_own_changes)
     assert_string_equal(text_of(second.v, f), "new");
 }
 
-TEST(it_survives_a_new_link_by_another_mount)
+TEST_WITH(it_survives_a_new_link_by_another_mount, set_up, tear_down)
 {
     remove_link(d, "f");
     link_by_other(node.bob_ino, "g");
@@ -124,7 +124,7 @@ static void *write_until_stopped(void *kernel)
     return NULL;
 }
 
-TEST(writers_get_no_error_while_links_are_removed)
+TEST_WITH(writers_get_no_error_while_links_are_removed, set_up, tear_down)
 {
     struct kernel writers[2];
     pthread_t threads[ARRAY_LEN(writers)];
@@ -148,7 +148,7 @@ TEST(writers_get_no_error_while_links_are_removed)
     assert_int_equal(failures, 0);
 }
 
-TEST(the_name_under_which_it_was_opened_needs_no_search)
+TEST_WITH(the_name_under_which_it_was_opened_needs_no_search, set_up, tear_down)
 {
     const fs_ino far = make_far_dir();
     link_by_other(far, "f");
@@ -161,7 +161,7 @@ TEST(the_name_under_which_it_was_opened_needs_no_search)
     assert_true(fake_reads(node.m.client) - reads < CROWD);
 }
 
-TEST(a_writers_unlink_and_close_need_no_full_search)
+TEST_WITH(a_writers_unlink_and_close_need_no_full_search, set_up, tear_down)
 {
     const fs_ino far = make_far_dir();
     link_by_other(far, "f");
@@ -174,7 +174,7 @@ TEST(a_writers_unlink_and_close_need_no_full_search)
     assert_true(fake_reads(node.m.client) > reads); /* a search would have cached it */
 }
 
-TEST(a_writer_with_a_far_link_survives_an_immediate_handover)
+TEST_WITH(a_writer_with_a_far_link_survives_an_immediate_handover, set_up, tear_down)
 {
     const struct guest_leave_in in = {0};
     link_by_other(make_far_dir(), "f");
@@ -186,7 +186,7 @@ TEST(a_writer_with_a_far_link_survives_an_immediate_handover)
     guests_destroy(guest->guests);
 }
 
-TEST(it_can_be_linked_if_it_has_another_link_inside)
+TEST_WITH(it_can_be_linked_if_it_has_another_link_inside, set_up, tear_down)
 {
     link_by_other(make_far_dir(), "f");
     reopen_to_read();
@@ -196,21 +196,21 @@ TEST(it_can_be_linked_if_it_has_another_link_inside)
 
 /* --- what the guest does not gain --- */
 
-TEST(it_cannot_be_linked_from_outside)
+TEST_WITH(it_cannot_be_linked_from_outside, set_up, tear_down)
 {
     remove_link(d, "f");
     T_ERRNO(ENOENT, try_link());
     T_OK(try_read());
 }
 
-TEST(access_ends_with_the_last_close)
+TEST_WITH(access_ends_with_the_last_close, set_up, tear_down)
 {
     remove_link(d, "f");
     T_OK(k_release(guest, f, fh));
     T_ERRNO(ESTALE, k_open(guest, f, O_RDONLY, &fh));
 }
 
-TEST(access_ends_when_the_guests_directory_is_replaced)
+TEST_WITH(access_ends_when_the_guests_directory_is_replaced, set_up, tear_down)
 {
     remove_link(d, "f");
     move_by_other(node.home, "ann", node.home, "archived");
@@ -218,7 +218,7 @@ TEST(access_ends_when_the_guests_directory_is_replaced)
     T_ERRNO(EIO, try_read());
 }
 
-TEST(access_ends_when_another_mount_renames_it)
+TEST_WITH(access_ends_when_another_mount_renames_it, set_up, tear_down)
 {
     remove_link(d, "f");
     T_OK(k_write(guest, f, fh, "new"));
@@ -237,14 +237,14 @@ static uint64_t begin_rewrite(void)
     return rewriter;
 }
 
-TEST(a_rewrite_does_not_hide_a_rename)
+TEST_WITH(a_rewrite_does_not_hide_a_rename, set_up, tear_down)
 {
     begin_rewrite();
     move_by_other(node.bob_ino, "f", node.bob_ino, "private");
     T_ERRNO(EIO, try_read());
 }
 
-TEST(the_end_of_a_rewrite_is_not_taken_for_one)
+TEST_WITH(the_end_of_a_rewrite_is_not_taken_for_one, set_up, tear_down)
 {
     const uint64_t rewriter = begin_rewrite();
     T_OK(k_flush(guest, f, rewriter, 1));
@@ -252,7 +252,7 @@ TEST(the_end_of_a_rewrite_is_not_taken_for_one)
     T_OK(try_read());
 }
 
-TEST(access_ends_when_another_mount_unlinks_it)
+TEST_WITH(access_ends_when_another_mount_unlinks_it, set_up, tear_down)
 {
     link_by_other(node.bob_ino, "g");
     remove_link(d, "f");
@@ -260,7 +260,7 @@ TEST(access_ends_when_another_mount_unlinks_it)
     T_ERRNO(EIO, try_read());
 }
 
-TEST(access_ends_when_another_guest_of_the_node_renames_it)
+TEST_WITH(access_ends_when_another_guest_of_the_node_renames_it, set_up, tear_down)
 {
     const struct fuse_rename_in in = {.newdir = TOP};
     remove_link(d, "f");
@@ -268,7 +268,7 @@ TEST(access_ends_when_another_guest_of_the_node_renames_it)
     T_ERRNO(EIO, try_read());
 }
 
-TEST(access_ends_when_the_directory_of_a_nearby_link_is_moved_out)
+TEST_WITH(access_ends_when_the_directory_of_a_nearby_link_is_moved_out, set_up, tear_down)
 {
     link_by_other(make_dir(second.v, node.ann_ino, "e"), "f");
     reopen_to_read();
@@ -277,7 +277,7 @@ TEST(access_ends_when_the_directory_of_a_nearby_link_is_moved_out)
     T_ERRNO(EIO, try_read());
 }
 
-TEST(the_sweep_ties_an_idle_writer_to_its_far_link)
+TEST_WITH(the_sweep_ties_an_idle_writer_to_its_far_link, set_up, tear_down)
 {
     const fs_ino far = make_far_dir();
     link_by_other(make_dir(second.v, far, "e"), "f");
@@ -293,7 +293,7 @@ static void swap_for_another_file(void *arg UNUSED)
     make_file(second.v, d, "f");
 }
 
-TEST(an_unlink_that_a_move_overtakes_keeps_nothing)
+TEST_WITH(an_unlink_that_a_move_overtakes_keeps_nothing, set_up, tear_down)
 {
     reopen_to_read();
     fake_before_write_by(node.m.client, pthread_self(), swap_for_another_file, NULL);
@@ -301,21 +301,4 @@ TEST(an_unlink_that_a_move_overtakes_keeps_nothing)
     T_ERRNO(EIO, try_read());
 }
 
-#define LINKED(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-T_MAIN(LINKED(it_survives_the_removal_of_its_directory_by_the_guest),
-       LINKED(it_survives_a_rename_over_its_name), LINKED(it_survives_the_guests_own_changes),
-       LINKED(it_survives_a_new_link_by_another_mount),
-       LINKED(writers_get_no_error_while_links_are_removed),
-       LINKED(the_name_under_which_it_was_opened_needs_no_search),
-       LINKED(a_writers_unlink_and_close_need_no_full_search),
-       LINKED(a_writer_with_a_far_link_survives_an_immediate_handover),
-       LINKED(it_can_be_linked_if_it_has_another_link_inside),
-       LINKED(it_cannot_be_linked_from_outside), LINKED(access_ends_with_the_last_close),
-       LINKED(access_ends_when_the_guests_directory_is_replaced),
-       LINKED(access_ends_when_another_mount_renames_it), LINKED(a_rewrite_does_not_hide_a_rename),
-       LINKED(the_end_of_a_rewrite_is_not_taken_for_one),
-       LINKED(access_ends_when_another_mount_unlinks_it),
-       LINKED(access_ends_when_another_guest_of_the_node_renames_it),
-       LINKED(access_ends_when_the_directory_of_a_nearby_link_is_moved_out),
-       LINKED(the_sweep_ties_an_idle_writer_to_its_far_link),
-       LINKED(an_unlink_that_a_move_overtakes_keeps_nothing))
+T_MAIN()

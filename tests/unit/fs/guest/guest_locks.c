@@ -316,12 +316,4 @@ TEST(a_mount_that_ends_keeps_its_locks_until_its_changes_are_stored)
     end(&w);
 }
 
-T_MAIN(T(a_lock_excludes_the_other_guest), T(closing_frees_the_locks_of_its_process),
-       T(a_lock_of_the_open_file_goes_with_it), T(flock_belongs_to_the_open_file),
-       T(a_lock_of_a_file_that_is_being_closed_is_waited_for), T(one_mount_has_so_many_who_lock),
-       T(a_process_is_named_at_its_own_machine_only), T(sqlite_shares_no_memory_with_another_guest),
-       T(who_waits_for_a_lock_can_be_interrupted), T(it_has_the_lock_when_the_other_mount_is_gone),
-       T(all_waits_end_before_the_node_does), T(who_waits_ends_with_the_mount_whenever_that_ends),
-       T(nobody_waits_whom_no_interrupt_would_reach), T(one_interrupt_can_name_all_waiters),
-       T(an_unlock_waits_for_the_transaction_of_an_aborted_change),
-       T(a_mount_that_ends_keeps_its_locks_until_its_changes_are_stored))
+T_MAIN()

@@ -33,14 +33,14 @@ static void expect_one_report(void)
     T_OK(open_and_sync(O_RDONLY));
 }
 
-TEST(fsync_reports_the_loss_of_a_file_that_is_still_open)
+TEST_WITH(fsync_reports_the_loss_of_a_file_that_is_still_open, set_up, tear_down)
 {
     write_and_lose_node();
     restart_process();
     expect_one_report();
 }
 
-TEST(fsync_reports_the_loss_of_a_closed_file)
+TEST_WITH(fsync_reports_the_loss_of_a_closed_file, set_up, tear_down)
 {
     write_and_lose_node();
     assert_true(k_flush(&program, f, fh, 1) < 0);
@@ -49,7 +49,7 @@ TEST(fsync_reports_the_loss_of_a_closed_file)
     expect_one_report();
 }
 
-TEST(fsync_reports_the_loss_of_a_file_whose_close_was_interrupted)
+TEST_WITH(fsync_reports_the_loss_of_a_file_whose_close_was_interrupted, set_up, tear_down)
 {
     T_OK(k_write(&program, f, fh, "old"));
     fake_full(observer.cluster, true);
@@ -59,7 +59,7 @@ TEST(fsync_reports_the_loss_of_a_file_whose_close_was_interrupted)
 }
 
 /* As a loop device does. */
-TEST(a_write_after_the_last_close_is_no_loss)
+TEST_WITH(a_write_after_the_last_close_is_no_loss, set_up, tear_down)
 {
     T_OK(k_flush(&program, f, fh, 1));
     T_OK(k_write(&program, f, fh, "old"));
@@ -67,7 +67,7 @@ TEST(a_write_after_the_last_close_is_no_loss)
     T_OK(open_and_sync(O_RDONLY));
 }
 
-TEST(fsync_reports_the_loss_of_a_mapped_page)
+TEST_WITH(fsync_reports_the_loss_of_a_mapped_page, set_up, tear_down)
 {
     const struct {
         struct fuse_write_in in;
@@ -81,7 +81,7 @@ TEST(fsync_reports_the_loss_of_a_mapped_page)
     expect_one_report();
 }
 
-TEST(the_fsync_of_a_lost_descriptor_covers_no_writes_at_the_next_node)
+TEST_WITH(the_fsync_of_a_lost_descriptor_covers_no_writes_at_the_next_node, set_up, tear_down)
 {
     const struct fuse_fsync_in lost = {.fh = fh};
 
@@ -105,12 +105,12 @@ static void expect_fsync_to_repeat_eio(void)
     expect_one_report();
 }
 
-TEST(fsync_repeats_a_loss_that_the_old_node_has_reported_to_a_write)
+TEST_WITH(fsync_repeats_a_loss_that_the_old_node_has_reported_to_a_write, set_up, tear_down)
 {
     expect_fsync_to_repeat_eio();
 }
 
-TEST(fsync_repeats_a_loss_that_a_node_of_an_earlier_release_has_reported)
+TEST_WITH(fsync_repeats_a_loss_that_a_node_of_an_earlier_release_has_reported, set_up, tear_down)
 {
     ignores_flush_flags = true;
     expect_fsync_to_repeat_eio();
@@ -134,7 +134,7 @@ static void close_and_lose_node(void)
     servers[1].state = HIDDEN;
 }
 
-TEST(fsync_repeats_a_loss_that_a_write_has_reported_as_enospc)
+TEST_WITH(fsync_repeats_a_loss_that_a_write_has_reported_as_enospc, set_up, tear_down)
 {
     lose_write_on_a_full_disk();
     T_ERRNO(ENOSPC, k_write(&program, f, fh, "new"));
@@ -142,7 +142,7 @@ TEST(fsync_repeats_a_loss_that_a_write_has_reported_as_enospc)
     expect_one_report();
 }
 
-TEST(fsync_repeats_a_loss_that_fallocate_has_reported)
+TEST_WITH(fsync_repeats_a_loss_that_fallocate_has_reported, set_up, tear_down)
 {
     const struct fuse_fallocate_in in = {.fh = fh, .length = 10};
 
@@ -152,7 +152,7 @@ TEST(fsync_repeats_a_loss_that_fallocate_has_reported)
     expect_one_report();
 }
 
-TEST(a_node_that_stays_reports_such_a_loss_once_with_its_own_error)
+TEST_WITH(a_node_that_stays_reports_such_a_loss_once_with_its_own_error, set_up, tear_down)
 {
     lose_write_on_a_full_disk();
     T_ERRNO(ENOSPC, k_write(&program, f, fh, "new"));
@@ -162,7 +162,7 @@ TEST(a_node_that_stays_reports_such_a_loss_once_with_its_own_error)
     T_OK(open_and_sync(O_RDONLY));
 }
 
-TEST(the_fsync_of_another_guest_does_not_use_up_a_loss)
+TEST_WITH(the_fsync_of_another_guest_does_not_use_up_a_loss, set_up, tear_down)
 {
     struct kernel neighbor = kernel_of(&observer, "/home", 12);
     uint64_t theirs;
@@ -177,7 +177,7 @@ TEST(the_fsync_of_another_guest_does_not_use_up_a_loss)
     expect_one_report();
 }
 
-TEST(a_log_that_stays_open_is_synced_again_after_a_loss)
+TEST_WITH(a_log_that_stays_open_is_synced_again_after_a_loss, set_up, tear_down)
 {
     lose_write_on_a_full_disk();
     T_ERRNO(ENOSPC, k_write(&program, f, fh, "new"));
@@ -190,20 +190,20 @@ TEST(a_log_that_stays_open_is_synced_again_after_a_loss)
     T_OK(open_and_sync(O_RDONLY));
 }
 
-TEST(a_file_that_was_closed_in_time_has_lost_nothing)
+TEST_WITH(a_file_that_was_closed_in_time_has_lost_nothing, set_up, tear_down)
 {
     T_OK(k_write(&program, f, fh, "old"));
     close_and_lose_node();
     T_OK(open_and_sync(O_RDONLY));
 }
 
-TEST(a_file_that_is_emptied_has_lost_nothing)
+TEST_WITH(a_file_that_is_emptied_has_lost_nothing, set_up, tear_down)
 {
     write_and_lose_node();
     T_OK(open_and_sync(O_WRONLY | O_TRUNC));
 }
 
-TEST(the_loss_returns_with_old_contents_that_a_quota_brings_back)
+TEST_WITH(the_loss_returns_with_old_contents_that_a_quota_brings_back, set_up, tear_down)
 {
     const fs_ino dir = limited_dir(observer.m.v, observer.home, "d", BYTES, "64K");
     g_autofree char *too_large = large_text('n');
@@ -225,7 +225,7 @@ TEST(the_loss_returns_with_old_contents_that_a_quota_brings_back)
     T_ERRNO(EIO, sync_handle(fh));
 }
 
-TEST(a_file_that_was_synced_through_another_descriptor_has_lost_nothing)
+TEST_WITH(a_file_that_was_synced_through_another_descriptor_has_lost_nothing, set_up, tear_down)
 {
     T_OK(k_write(&program, f, fh, "old"));
     T_OK(k_open(&program, f, O_WRONLY, &fh));
@@ -243,7 +243,7 @@ static void abandon_fsync(void)
     T_ERRNO(EINTR, sync_handle(fh));
 }
 
-TEST(the_next_fsync_reports_the_loss_that_an_abandoned_one_has_found)
+TEST_WITH(the_next_fsync_reports_the_loss_that_an_abandoned_one_has_found, set_up, tear_down)
 {
     T_OK(k_open(&program, f, O_WRONLY, &fh)); /* each fsync of an updater would fail */
     lose_write_on_a_full_disk();
@@ -253,21 +253,21 @@ TEST(the_next_fsync_reports_the_loss_that_an_abandoned_one_has_found)
     T_OK(sync_handle(fh));
 }
 
-TEST(so_does_an_fsync_through_another_descriptor)
+TEST_WITH(so_does_an_fsync_through_another_descriptor, set_up, tear_down)
 {
     lose_write_on_a_full_disk();
     abandon_fsync();
     expect_one_report();
 }
 
-TEST(an_abandoned_fsync_that_has_succeeded_is_no_loss)
+TEST_WITH(an_abandoned_fsync_that_has_succeeded_is_no_loss, set_up, tear_down)
 {
     T_OK(k_write(&program, f, fh, "old"));
     abandon_fsync();
     T_OK(sync_handle(fh));
 }
 
-TEST(fsync_reports_the_loss_that_an_abandoned_close_was_told_of)
+TEST_WITH(fsync_reports_the_loss_that_an_abandoned_close_was_told_of, set_up, tear_down)
 {
     lose_write_on_a_full_disk();
     holds_reply = true;
@@ -286,7 +286,7 @@ static void close_in_child(void)
     enc_reset(&program.out);
 }
 
-TEST(a_close_that_overtakes_another_does_not_hide_its_loss)
+TEST_WITH(a_close_that_overtakes_another_does_not_hide_its_loss, set_up, tear_down)
 {
     lose_write_on_a_full_disk();
     T_ERRNO(ENOSPC, k_write(&program, f, fh, "new"));
@@ -305,7 +305,8 @@ static void fail_fsync_in_child(void)
     enc_reset(&program.out);
 }
 
-TEST(an_fsync_that_overtakes_a_close_reports_what_an_abandoned_one_has_found)
+TEST_WITH(an_fsync_that_overtakes_a_close_reports_what_an_abandoned_one_has_found, set_up,
+          tear_down)
 {
     lose_write_on_a_full_disk();
     abandon_fsync();
@@ -314,7 +315,8 @@ TEST(an_fsync_that_overtakes_a_close_reports_what_an_abandoned_one_has_found)
     assert_null(before_request);
 }
 
-TEST(an_abandoned_fsync_does_not_bring_back_a_loss_from_before_a_successful_one)
+TEST_WITH(an_abandoned_fsync_does_not_bring_back_a_loss_from_before_a_successful_one, set_up,
+          tear_down)
 {
     T_OK(k_open(&program, f, O_WRONLY, &fh)); /* each fsync of an updater would fail */
     lose_write_on_a_full_disk();
@@ -325,7 +327,7 @@ TEST(an_abandoned_fsync_does_not_bring_back_a_loss_from_before_a_successful_one)
     T_OK(k_flush(&program, f, fh, 1));
 }
 
-TEST(a_repeated_fsync_reports_the_same_loss)
+TEST_WITH(a_repeated_fsync_reports_the_same_loss, set_up, tear_down)
 {
     T_OK(k_open(&program, f, O_WRONLY, &fh)); /* each fsync of an updater would fail */
     const struct fuse_fsync_in in = {.fh = fh};
@@ -338,28 +340,4 @@ TEST(a_repeated_fsync_reports_the_same_loss)
     T_OK(ASK(&program, FUSE_FSYNC, f, &in, NULL));
 }
 
-T_MAIN(MOUNTED(fsync_reports_the_loss_of_a_file_that_is_still_open),
-       MOUNTED(fsync_reports_the_loss_of_a_closed_file),
-       MOUNTED(fsync_reports_the_loss_of_a_file_whose_close_was_interrupted),
-       MOUNTED(a_write_after_the_last_close_is_no_loss),
-       MOUNTED(fsync_reports_the_loss_of_a_mapped_page),
-       MOUNTED(the_fsync_of_a_lost_descriptor_covers_no_writes_at_the_next_node),
-       MOUNTED(fsync_repeats_a_loss_that_the_old_node_has_reported_to_a_write),
-       MOUNTED(fsync_repeats_a_loss_that_a_node_of_an_earlier_release_has_reported),
-       MOUNTED(fsync_repeats_a_loss_that_a_write_has_reported_as_enospc),
-       MOUNTED(fsync_repeats_a_loss_that_fallocate_has_reported),
-       MOUNTED(a_node_that_stays_reports_such_a_loss_once_with_its_own_error),
-       MOUNTED(the_fsync_of_another_guest_does_not_use_up_a_loss),
-       MOUNTED(a_log_that_stays_open_is_synced_again_after_a_loss),
-       MOUNTED(a_file_that_was_closed_in_time_has_lost_nothing),
-       MOUNTED(a_file_that_is_emptied_has_lost_nothing),
-       MOUNTED(the_loss_returns_with_old_contents_that_a_quota_brings_back),
-       MOUNTED(a_file_that_was_synced_through_another_descriptor_has_lost_nothing),
-       MOUNTED(the_next_fsync_reports_the_loss_that_an_abandoned_one_has_found),
-       MOUNTED(so_does_an_fsync_through_another_descriptor),
-       MOUNTED(an_abandoned_fsync_that_has_succeeded_is_no_loss),
-       MOUNTED(fsync_reports_the_loss_that_an_abandoned_close_was_told_of),
-       MOUNTED(a_close_that_overtakes_another_does_not_hide_its_loss),
-       MOUNTED(an_fsync_that_overtakes_a_close_reports_what_an_abandoned_one_has_found),
-       MOUNTED(an_abandoned_fsync_does_not_bring_back_a_loss_from_before_a_successful_one),
-       MOUNTED(a_repeated_fsync_reports_the_same_loss))
+T_MAIN()

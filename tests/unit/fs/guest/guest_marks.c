@@ -114,7 +114,7 @@ static void begin_rewrite(void)
 
 /* --- causes --- */
 
-TEST(a_failover_marks_a_file_also_across_restarts)
+TEST_WITH(a_failover_marks_a_file_also_across_restarts, set_up, tear_down)
 {
     write_twice();
     restart_process();
@@ -124,14 +124,14 @@ TEST(a_failover_marks_a_file_also_across_restarts)
     expect_mark(reader);
 }
 
-TEST(the_first_read_after_a_failed_flush_finds_the_mark)
+TEST_WITH(the_first_read_after_a_failed_flush_finds_the_mark, set_up, tear_down)
 {
     write_twice();
     fail_late_flush();
     expect_mark(fh);
 }
 
-TEST(so_it_does_with_a_node_that_sends_no_states)
+TEST_WITH(so_it_does_with_a_node_that_sends_no_states, set_up, tear_down)
 {
     sends_no_states = true;
     write_twice();
@@ -139,14 +139,14 @@ TEST(so_it_does_with_a_node_that_sends_no_states)
     expect_mark(fh);
 }
 
-TEST(the_end_of_the_nodes_session_marks_a_file)
+TEST_WITH(the_end_of_the_nodes_session_marks_a_file, set_up, tear_down)
 {
     write_twice();
     end_session();
     expect_mark(fh);
 }
 
-TEST(a_refused_page_marks_a_file)
+TEST_WITH(a_refused_page_marks_a_file, set_up, tear_down)
 {
     const struct fuse_write_in page = {
         .fh = fh, .offset = 4, .size = 4, .write_flags = FUSE_WRITE_CACHE};
@@ -158,7 +158,7 @@ TEST(a_refused_page_marks_a_file)
     expect_mark(reopen(O_RDONLY));
 }
 
-TEST(a_failover_between_lookup_and_rename_fails_the_rename)
+TEST_WITH(a_failover_between_lookup_and_rename_fails_the_rename, set_up, tear_down)
 {
     write_twice();
     T_COUNT(k_lookup(&program, TOP, "f"));
@@ -167,7 +167,7 @@ TEST(a_failover_between_lookup_and_rename_fails_the_rename)
     T_ERRNO(EIO, rename_to("g"));
 }
 
-TEST(close_reports_a_page_that_never_reached_the_node_until_an_fsync_has)
+TEST_WITH(close_reports_a_page_that_never_reached_the_node_until_an_fsync_has, set_up, tear_down)
 {
     const struct fuse_write_in page = {.fh = fh, .size = 4, .write_flags = FUSE_WRITE_CACHE};
 
@@ -181,7 +181,7 @@ TEST(close_reports_a_page_that_never_reached_the_node_until_an_fsync_has)
     T_OK(k_flush(&program, f, fh, 1));
 }
 
-TEST(a_rollback_by_a_node_that_then_dies_marks_the_whole_file)
+TEST_WITH(a_rollback_by_a_node_that_then_dies_marks_the_whole_file, set_up, tear_down)
 {
     begin_rewrite();
     T_OK(write_at(fh, 4, 0));
@@ -190,7 +190,7 @@ TEST(a_rollback_by_a_node_that_then_dies_marks_the_whole_file)
     T_ERRNO(EIO, read_start(reopen(O_RDONLY), 4));
 }
 
-TEST(so_does_a_rollback_by_a_node_that_sends_no_states)
+TEST_WITH(so_does_a_rollback_by_a_node_that_sends_no_states, set_up, tear_down)
 {
     sends_no_states = true;
     begin_rewrite();
@@ -199,7 +199,7 @@ TEST(so_does_a_rollback_by_a_node_that_sends_no_states)
     T_ERRNO(EIO, read_start(fh, 4));
 }
 
-TEST(so_does_its_rollback_within_a_write)
+TEST_WITH(so_does_its_rollback_within_a_write, set_up, tear_down)
 {
     const fs_ino dir = limited_dir(observer.m.v, observer.home, "d", BYTES, "64K");
     g_autofree char *too_large = large_text('n');
@@ -228,18 +228,18 @@ static void expect_no_mark_after_idle_failover(void)
     T_OK(rename_to("g"));
 }
 
-TEST(a_failover_does_not_mark_the_file_of_an_idle_writer)
+TEST_WITH(a_failover_does_not_mark_the_file_of_an_idle_writer, set_up, tear_down)
 {
     expect_no_mark_after_idle_failover();
 }
 
-TEST(nor_does_it_with_a_node_that_sends_no_states)
+TEST_WITH(nor_does_it_with_a_node_that_sends_no_states, set_up, tear_down)
 {
     sends_no_states = true;
     expect_no_mark_after_idle_failover();
 }
 
-TEST(writes_that_the_node_has_stored_by_itself_stay_readable)
+TEST_WITH(writes_that_the_node_has_stored_by_itself_stay_readable, set_up, tear_down)
 {
     T_OK(write_at(fh, 0, 0));
     T_OK(inode_flush(servers[1].m.v, f, FLUSH_TIMER));
@@ -248,7 +248,7 @@ TEST(writes_that_the_node_has_stored_by_itself_stay_readable)
     expect_mark(reopen(O_RDONLY));
 }
 
-TEST(without_a_fault_each_request_is_one_message)
+TEST_WITH(without_a_fault_each_request_is_one_message, set_up, tear_down)
 {
     write_twice();
     const uint64_t extra = messages - program.unique;
@@ -262,7 +262,7 @@ TEST(without_a_fault_each_request_is_one_message)
     assert_int_equal(messages - program.unique, extra);
 }
 
-TEST(another_guest_neither_has_the_mark_nor_ends_it)
+TEST_WITH(another_guest_neither_has_the_mark_nor_ends_it, set_up, tear_down)
 {
     struct kernel neighbor = kernel_of(&observer, "/home", 12);
     struct fuse_fsync_in in = {0};
@@ -280,7 +280,7 @@ TEST(another_guest_neither_has_the_mark_nor_ends_it)
 
 /* --- the end of a mark --- */
 
-TEST(an_updater_that_died_with_its_node_holds_the_mark_until_its_release)
+TEST_WITH(an_updater_that_died_with_its_node_holds_the_mark_until_its_release, set_up, tear_down)
 {
     write_twice();
     servers[1].state = HIDDEN;
@@ -292,7 +292,7 @@ TEST(an_updater_that_died_with_its_node_holds_the_mark_until_its_release)
     assert_string_equal(k_read(&program, f, reader), "text");
 }
 
-TEST(each_fsync_of_an_updater_fails_and_then_it_can_only_extend_the_file)
+TEST_WITH(each_fsync_of_an_updater_fails_and_then_it_can_only_extend_the_file, set_up, tear_down)
 {
     write_twice();
     fail_late_flush();
@@ -302,7 +302,7 @@ TEST(each_fsync_of_an_updater_fails_and_then_it_can_only_extend_the_file)
     T_OK(write_at(fh, 8, 0));
 }
 
-TEST(a_failed_append_is_a_report_and_the_log_goes_on)
+TEST_WITH(a_failed_append_is_a_report_and_the_log_goes_on, set_up, tear_down)
 {
     const uint64_t log = reopen(O_WRONLY | O_APPEND);
 
@@ -314,7 +314,7 @@ TEST(a_failed_append_is_a_report_and_the_log_goes_on)
     assert_true(is_reported());
 }
 
-TEST(an_fsync_that_a_crash_has_failed_is_a_report)
+TEST_WITH(an_fsync_that_a_crash_has_failed_is_a_report, set_up, tear_down)
 {
     write_twice();
     servers[1].state = HIDDEN;
@@ -325,14 +325,14 @@ TEST(an_fsync_that_a_crash_has_failed_is_a_report)
     assert_true(is_reported());
 }
 
-TEST(a_file_that_is_emptied_has_no_mark)
+TEST_WITH(a_file_that_is_emptied_has_no_mark, set_up, tear_down)
 {
     write_twice();
     fail_late_flush();
     assert_string_equal(k_read(&program, f, reopen(O_RDWR | O_TRUNC)), "");
 }
 
-TEST(the_mark_of_old_contents_ends_when_the_node_discards_them)
+TEST_WITH(the_mark_of_old_contents_ends_when_the_node_discards_them, set_up, tear_down)
 {
     write_twice();
     end_session();
@@ -346,7 +346,7 @@ TEST(the_mark_of_old_contents_ends_when_the_node_discards_them)
     T_OK(read_start(fh, 12));
 }
 
-TEST(a_deleted_file_keeps_its_mark_until_its_last_close)
+TEST_WITH(a_deleted_file_keeps_its_mark_until_its_last_close, set_up, tear_down)
 {
     write_twice();
     fail_late_flush();
@@ -356,7 +356,7 @@ TEST(a_deleted_file_keeps_its_mark_until_its_last_close)
     assert_false(marks_has(relay_unsynced_marks(unsynced), f));
 }
 
-TEST(old_contents_that_a_quota_brings_back_are_readable)
+TEST_WITH(old_contents_that_a_quota_brings_back_are_readable, set_up, tear_down)
 {
     const fs_ino dir = limited_dir(observer.m.v, observer.home, "d", BYTES, "64K");
     g_autofree char *too_large = large_text('n');
@@ -374,7 +374,7 @@ TEST(old_contents_that_a_quota_brings_back_are_readable)
 
 /* --- locks --- */
 
-TEST(a_file_cannot_be_opened_until_the_holder_of_its_lost_lock_closes_it)
+TEST_WITH(a_file_cannot_be_opened_until_the_holder_of_its_lost_lock_closes_it, set_up, tear_down)
 {
     uint64_t second;
 
@@ -387,7 +387,7 @@ TEST(a_file_cannot_be_opened_until_the_holder_of_its_lost_lock_closes_it)
     T_OK(k_open(&program, f, O_RDWR, &second));
 }
 
-TEST(a_lock_stays_lost_when_the_mount_returns_to_its_node)
+TEST_WITH(a_lock_stays_lost_when_the_mount_returns_to_its_node, set_up, tear_down)
 {
     T_OK(k_lock(&program, FUSE_SETLK, f, fh, 1, F_WRLCK));
     servers[1].state = HIDDEN;
@@ -405,7 +405,8 @@ static void lose_lock_with_session(void)
     end_session();
 }
 
-TEST(a_lock_that_ends_with_the_nodes_session_blocks_only_its_guest_until_the_holder_closes)
+TEST_WITH(a_lock_that_ends_with_the_nodes_session_blocks_only_its_guest_until_the_holder_closes,
+          set_up, tear_down)
 {
     struct kernel neighbor = kernel_of(&observer, "/home", 12);
     uint64_t theirs, second;
@@ -424,7 +425,7 @@ TEST(a_lock_that_ends_with_the_nodes_session_blocks_only_its_guest_until_the_hol
     kernel_end(&neighbor);
 }
 
-TEST(the_node_stops_the_holder_also_if_its_mount_gets_no_states)
+TEST_WITH(the_node_stops_the_holder_also_if_its_mount_gets_no_states, set_up, tear_down)
 {
     sends_no_states = true;
     lose_lock_with_session();
@@ -433,7 +434,7 @@ TEST(the_node_stops_the_holder_also_if_its_mount_gets_no_states)
     T_ERRNO(EIO, write_at(fh, 0, 0));
 }
 
-TEST(a_lock_that_was_released_in_time_is_not_lost)
+TEST_WITH(a_lock_that_was_released_in_time_is_not_lost, set_up, tear_down)
 {
     T_OK(k_lock(&program, FUSE_SETLK, f, fh, 1, F_WRLCK));
     T_OK(k_lock(&program, FUSE_SETLK, f, fh, 1, F_UNLCK));
@@ -451,7 +452,7 @@ static void lock_tmpfile(void)
     T_OK(k_lock(&program, FUSE_SETLK, f, fh, 1, F_WRLCK));
 }
 
-TEST(the_lost_lock_of_a_file_that_never_had_a_name_fences_nobody)
+TEST_WITH(the_lost_lock_of_a_file_that_never_had_a_name_fences_nobody, set_up, tear_down)
 {
     lock_tmpfile();
     servers[1].state = HIDDEN;
@@ -459,7 +460,7 @@ TEST(the_lost_lock_of_a_file_that_never_had_a_name_fences_nobody)
     T_ERRNO(EIO, read_start(fh, 1));
 }
 
-TEST(it_does_once_the_file_has_had_a_name)
+TEST_WITH(it_does_once_the_file_has_had_a_name, set_up, tear_down)
 {
     lock_tmpfile();
     const struct fuse_link_in link = {.oldnodeid = f};
@@ -469,33 +470,4 @@ TEST(it_does_once_the_file_has_had_a_name)
     T_ERRNO(EIO, rename_to("g"));
 }
 
-T_MAIN(
-    MOUNTED(a_failover_marks_a_file_also_across_restarts),
-    MOUNTED(the_first_read_after_a_failed_flush_finds_the_mark),
-    MOUNTED(so_it_does_with_a_node_that_sends_no_states),
-    MOUNTED(the_end_of_the_nodes_session_marks_a_file), MOUNTED(a_refused_page_marks_a_file),
-    MOUNTED(a_failover_between_lookup_and_rename_fails_the_rename),
-    MOUNTED(close_reports_a_page_that_never_reached_the_node_until_an_fsync_has),
-    MOUNTED(a_rollback_by_a_node_that_then_dies_marks_the_whole_file),
-    MOUNTED(so_does_a_rollback_by_a_node_that_sends_no_states),
-    MOUNTED(so_does_its_rollback_within_a_write),
-    MOUNTED(a_failover_does_not_mark_the_file_of_an_idle_writer),
-    MOUNTED(nor_does_it_with_a_node_that_sends_no_states),
-    MOUNTED(writes_that_the_node_has_stored_by_itself_stay_readable),
-    MOUNTED(without_a_fault_each_request_is_one_message),
-    MOUNTED(another_guest_neither_has_the_mark_nor_ends_it),
-    MOUNTED(an_updater_that_died_with_its_node_holds_the_mark_until_its_release),
-    MOUNTED(each_fsync_of_an_updater_fails_and_then_it_can_only_extend_the_file),
-    MOUNTED(a_failed_append_is_a_report_and_the_log_goes_on),
-    MOUNTED(an_fsync_that_a_crash_has_failed_is_a_report),
-    MOUNTED(a_file_that_is_emptied_has_no_mark),
-    MOUNTED(the_mark_of_old_contents_ends_when_the_node_discards_them),
-    MOUNTED(a_deleted_file_keeps_its_mark_until_its_last_close),
-    MOUNTED(old_contents_that_a_quota_brings_back_are_readable),
-    MOUNTED(a_file_cannot_be_opened_until_the_holder_of_its_lost_lock_closes_it),
-    MOUNTED(a_lock_stays_lost_when_the_mount_returns_to_its_node),
-    MOUNTED(a_lock_that_ends_with_the_nodes_session_blocks_only_its_guest_until_the_holder_closes),
-    MOUNTED(the_node_stops_the_holder_also_if_its_mount_gets_no_states),
-    MOUNTED(a_lock_that_was_released_in_time_is_not_lost),
-    MOUNTED(the_lost_lock_of_a_file_that_never_had_a_name_fences_nobody),
-    MOUNTED(it_does_once_the_file_has_had_a_name))
+T_MAIN()

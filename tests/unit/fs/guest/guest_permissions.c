@@ -425,18 +425,4 @@ TEST(only_the_owner_changes_an_acl_and_not_that_of_a_setuid_program)
     end(&w);
 }
 
-T_MAIN(T(an_acl_gives_access_and_takes_it_away),
-       T(only_the_owner_changes_an_acl_and_not_that_of_a_setuid_program),
-       T(a_name_is_found_in_a_directory_that_it_may_search),
-       T(names_change_in_a_directory_that_it_may_write_to),
-       T(in_a_sticky_directory_others_files_stay),
-       T(a_directory_gets_another_parent_by_who_may_write_to_it), T(a_file_opens_as_its_mode_says),
-       T(a_program_runs_though_it_cannot_be_read), T(access_tells_the_same),
-       T(mode_and_owner_are_the_owners_to_change), T(setgid_is_for_its_own_group),
-       T(truncating_a_file_needs_write_permission),
-       T(who_may_write_sets_the_present_time_and_the_owner_any), T(devices_are_roots_to_make),
-       T(another_name_is_given_to_what_it_may_read_and_write),
-       T(attributes_of_each_kind_have_their_rule), T(trusted_attributes_are_not_there_for_users),
-       T(what_it_writes_to_does_not_run_as_its_owner),
-       T(its_machine_cannot_say_that_it_is_somebody_else), T(uid_0_is_root_in_its_directory),
-       T(else_the_machines_word_counts), T(a_setgid_bit_that_its_kernel_lets_pass_stays))
+T_MAIN()

@@ -187,8 +187,4 @@ TEST(a_privileged_certificate_allows_all_that)
     node_end(&n);
 }
 
-T_MAIN(T(it_makes_no_setuid_or_setgid_file), T(a_directory_may_be_setgid),
-       T(it_makes_no_device_but_a_whiteout), T(it_changes_no_security_or_trusted_attribute),
-       T(a_file_that_it_changes_loses_its_privilege_at_once),
-       T(a_privileged_file_gets_no_other_name), T(a_privileged_file_is_opened_to_no_further_user),
-       T(a_privileged_certificate_allows_all_that))
+T_MAIN()

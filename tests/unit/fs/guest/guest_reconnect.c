@@ -111,14 +111,14 @@ static void fail_and_write_again(void)
     T_OK(k_write(&program, f, fh, "new"));
 }
 
-TEST(a_failed_write_does_not_overwrite_a_newer_one)
+TEST_WITH(a_failed_write_does_not_overwrite_a_newer_one, set_up, tear_down)
 {
     fail_and_write_again();
     deliver_delayed();
     assert_string_equal(k_read(&program, f, fh), "new");
 }
 
-TEST(a_cancelled_unlink_does_not_remove_a_newer_file)
+TEST_WITH(a_cancelled_unlink_does_not_remove_a_newer_file, set_up, tear_down)
 {
     next_error = -ERR_CANCELED;
     T_ERRNO(EINTR, ASK_OF(&program, FUSE_UNLINK, TOP, "g"));
@@ -127,7 +127,7 @@ TEST(a_cancelled_unlink_does_not_remove_a_newer_file)
     assert_int_equal(k_lookup(&program, TOP, "g"), g);
 }
 
-TEST(a_repeated_close_does_not_release_a_newer_lock)
+TEST_WITH(a_repeated_close_does_not_release_a_newer_lock, set_up, tear_down)
 {
     repeats = true;
     next_error = -ERR_CLOSED;
@@ -139,14 +139,14 @@ TEST(a_repeated_close_does_not_release_a_newer_lock)
 
 /* --- the requests of other programs --- */
 
-TEST(a_change_that_is_overtaken_by_a_reconnect_succeeds)
+TEST_WITH(a_change_that_is_overtaken_by_a_reconnect_succeeds, set_up, tear_down)
 {
     overtake = fail_and_write_again;
     const int64_t d = T_COUNT(k_mkdir(&bystander, TOP, "d", 0755));
     assert_int_equal(k_lookup(&bystander, TOP, "d"), d);
 }
 
-TEST(a_stale_inode_is_reported_across_a_reconnect)
+TEST_WITH(a_stale_inode_is_reported_across_a_reconnect, set_up, tear_down)
 {
     overtake = fail_and_write_again;
     T_ERRNO(ESTALE, k_chmod(&bystander, f + 1000, 0600));
@@ -168,7 +168,7 @@ static bool is_waiting(void)
     return is;
 }
 
-TEST(a_wait_for_a_lock_goes_on_across_a_reconnect)
+TEST_WITH(a_wait_for_a_lock_goes_on_across_a_reconnect, set_up, tear_down)
 {
     pthread_t thread;
 
@@ -183,10 +183,4 @@ TEST(a_wait_for_a_lock_goes_on_across_a_reconnect)
     assert_int_equal(result, 0);
 }
 
-#define MOUNTED(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-T_MAIN(MOUNTED(a_failed_write_does_not_overwrite_a_newer_one),
-       MOUNTED(a_cancelled_unlink_does_not_remove_a_newer_file),
-       MOUNTED(a_repeated_close_does_not_release_a_newer_lock),
-       MOUNTED(a_change_that_is_overtaken_by_a_reconnect_succeeds),
-       MOUNTED(a_stale_inode_is_reported_across_a_reconnect),
-       MOUNTED(a_wait_for_a_lock_goes_on_across_a_reconnect))
+T_MAIN()

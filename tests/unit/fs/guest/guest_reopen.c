@@ -31,7 +31,7 @@ static int set_up_reader(void **state)
     return 0;
 }
 
-TEST(a_reader_goes_on_after_each_failover_but_a_writer_does_not)
+TEST_WITH(a_reader_goes_on_after_each_failover_but_a_writer_does_not, set_up_reader, tear_down)
 {
     for (unsigned node = 2; node <= NODES; node++) {
         restart_process();
@@ -41,13 +41,13 @@ TEST(a_reader_goes_on_after_each_failover_but_a_writer_does_not)
     }
 }
 
-TEST(it_goes_on_after_its_node_has_dropped_the_silent_mount)
+TEST_WITH(it_goes_on_after_its_node_has_dropped_the_silent_mount, set_up_reader, tear_down)
 {
     resume();
     T_OK(read_through(reader));
 }
 
-TEST(its_first_call_may_be_a_close_or_a_lock)
+TEST_WITH(its_first_call_may_be_a_close_or_a_lock, set_up_reader, tear_down)
 {
     fail_over_to(2);
     T_OK(k_flush(&program, f, reader, 1));
@@ -57,7 +57,7 @@ TEST(its_first_call_may_be_a_close_or_a_lock)
     T_OK(lock(reader, F_UNLCK));
 }
 
-TEST(its_close_needs_the_node_only_to_release_a_lock)
+TEST_WITH(its_close_needs_the_node_only_to_release_a_lock, set_up_reader, tear_down)
 {
     const uint64_t before = messages;
 
@@ -78,7 +78,7 @@ static void count_down_to_failover(void)
         fail_over_to(3);
 }
 
-TEST(it_goes_on_if_the_next_node_fails_right_after_the_reopen)
+TEST_WITH(it_goes_on_if_the_next_node_fails_right_after_the_reopen, set_up_reader, tear_down)
 {
     fail_over_to(2);
     T_COUNT(k_lookup(&program, TOP, "f"));
@@ -103,7 +103,8 @@ static void release_before_next_request(void)
     before_request = release_all;
 }
 
-TEST(a_handle_that_is_released_during_its_reopen_does_not_stay_open_on_the_node)
+TEST_WITH(a_handle_that_is_released_during_its_reopen_does_not_stay_open_on_the_node, set_up_reader,
+          tear_down)
 {
     fail_over_to(2);
     T_COUNT(k_lookup(&program, TOP, "f"));
@@ -112,7 +113,7 @@ TEST(a_handle_that_is_released_during_its_reopen_does_not_stay_open_on_the_node)
     T_ERRNO(EIO, read_through(reader));
 }
 
-TEST(a_file_that_has_left_the_subtree_is_searched_for_once)
+TEST_WITH(a_file_that_has_left_the_subtree_is_searched_for_once, set_up_reader, tear_down)
 {
     T_OK(volume_rename(observer.m.v, observer.home, "f", FS_ROOT, "f", 0, &root));
     fail_over_to(2);
@@ -122,7 +123,7 @@ TEST(a_file_that_has_left_the_subtree_is_searched_for_once)
     assert_int_equal(messages, before + 1);
 }
 
-TEST(a_reader_does_not_get_the_file_that_has_replaced_its_own)
+TEST_WITH(a_reader_does_not_get_the_file_that_has_replaced_its_own, set_up_reader, tear_down)
 {
     T_OK(volume_unlink(observer.m.v, observer.home, "f", &root));
     (void)make_file(observer.m.v, observer.home, "f");
@@ -143,13 +144,13 @@ static void expect_dead_reader(void)
     T_ERRNO(EIO, read_through(reader));
 }
 
-TEST(a_reader_stays_dead_if_its_file_has_lost_a_lock)
+TEST_WITH(a_reader_stays_dead_if_its_file_has_lost_a_lock, set_up_reader, tear_down)
 {
     T_OK(lock(fh, F_RDLCK));
     expect_dead_reader();
 }
 
-TEST(a_reader_stays_dead_if_its_file_has_lost_a_write)
+TEST_WITH(a_reader_stays_dead_if_its_file_has_lost_a_write, set_up_reader, tear_down)
 {
     const struct fuse_write_in in = {.fh = fh, .offset = 4, .size = 4};
 
@@ -157,7 +158,7 @@ TEST(a_reader_stays_dead_if_its_file_has_lost_a_write)
     expect_dead_reader();
 }
 
-TEST(a_reader_stays_dead_if_its_file_has_lost_a_rewrite)
+TEST_WITH(a_reader_stays_dead_if_its_file_has_lost_a_rewrite, set_up_reader, tear_down)
 {
     T_OK(k_open(&program, f, O_WRONLY | O_TRUNC, &fh));
     expect_dead_reader();
@@ -172,29 +173,17 @@ static void lock_elsewhere_and_return(void)
     fail_over_to(1);
 }
 
-TEST(a_reopened_reader_loses_its_lock_when_the_mount_returns_to_the_first_node)
+TEST_WITH(a_reopened_reader_loses_its_lock_when_the_mount_returns_to_the_first_node, set_up_reader,
+          tear_down)
 {
     lock_elsewhere_and_return();
     T_ERRNO(EIO, read_through(reader));
 }
 
-TEST(another_lock_does_not_hide_that_loss)
+TEST_WITH(another_lock_does_not_hide_that_loss, set_up_reader, tear_down)
 {
     lock_elsewhere_and_return();
     T_ERRNO(EIO, lock(reader, F_RDLCK));
 }
 
-#define READING(name) cmocka_unit_test_setup_teardown(name, set_up_reader, tear_down)
-T_MAIN(READING(a_reader_goes_on_after_each_failover_but_a_writer_does_not),
-       READING(it_goes_on_after_its_node_has_dropped_the_silent_mount),
-       READING(its_first_call_may_be_a_close_or_a_lock),
-       READING(its_close_needs_the_node_only_to_release_a_lock),
-       READING(it_goes_on_if_the_next_node_fails_right_after_the_reopen),
-       READING(a_handle_that_is_released_during_its_reopen_does_not_stay_open_on_the_node),
-       READING(a_file_that_has_left_the_subtree_is_searched_for_once),
-       READING(a_reader_does_not_get_the_file_that_has_replaced_its_own),
-       READING(a_reader_stays_dead_if_its_file_has_lost_a_lock),
-       READING(a_reader_stays_dead_if_its_file_has_lost_a_write),
-       READING(a_reader_stays_dead_if_its_file_has_lost_a_rewrite),
-       READING(a_reopened_reader_loses_its_lock_when_the_mount_returns_to_the_first_node),
-       READING(another_lock_does_not_hide_that_loss))
+T_MAIN()

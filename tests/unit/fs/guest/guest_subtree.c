@@ -165,11 +165,4 @@ TEST(a_file_that_appears_before_its_creation_is_opened)
     end(&s);
 }
 
-T_MAIN(T(a_file_that_is_moved_out_is_out_of_reach), T(so_is_one_whose_only_name_inside_is_removed),
-       T(so_is_a_directory_with_all_that_is_in_it),
-       T(so_is_the_guests_own_directory_under_another_name), T(so_is_what_moves_into_jobs),
-       T(what_was_written_before_the_move_is_saved),
-       T(its_lock_ends_without_a_request_of_the_guest),
-       T(a_file_that_moves_within_the_subtree_stays_open), T(so_does_one_that_is_removed),
-       T(a_file_that_is_replaced_after_its_lookup_opens),
-       T(a_file_that_appears_before_its_creation_is_opened))
+T_MAIN()

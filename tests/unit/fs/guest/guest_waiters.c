@@ -57,14 +57,14 @@ static unsigned fill_mounts(size_t from, size_t to)
     return n;
 }
 
-TEST(one_user_gets_500_of_a_mounts_600_places)
+TEST_WITH(one_user_gets_500_of_a_mounts_600_places, set_up, tear_down)
 {
     limit_descriptors(4096);
     assert_int_equal(fill(0, 1000), 500);
     assert_int_equal(fill(0, 1001), 100);
 }
 
-TEST(the_last_256_places_are_for_each_mounts_first_64)
+TEST_WITH(the_last_256_places_are_for_each_mounts_first_64, set_up, tear_down)
 {
     limit_descriptors(10000);
     assert_int_equal(fill_mounts(0, 4) + fill(0, 1000), 2048);
@@ -72,7 +72,7 @@ TEST(the_last_256_places_are_for_each_mounts_first_64)
     assert_int_equal(fill_mounts(5, 16), 192);
 }
 
-TEST(one_certificate_leaves_places_to_others)
+TEST_WITH(one_certificate_leaves_places_to_others, set_up, tear_down)
 {
     limit_descriptors(1024);
     for (size_t i = 0; i < 15; i++)
@@ -81,7 +81,7 @@ TEST(one_certificate_leaves_places_to_others)
     assert_true(fill(15, 0) > 0);
 }
 
-TEST(waiters_get_a_quarter_of_the_descriptors)
+TEST_WITH(waiters_get_a_quarter_of_the_descriptors, set_up, tear_down)
 {
     limit_descriptors(1024);
     assert_int_equal(fill_mounts(0, 16), 256);
@@ -89,7 +89,7 @@ TEST(waiters_get_a_quarter_of_the_descriptors)
     assert_int_equal(fill_mounts(0, 16), 256);
 }
 
-TEST(a_free_lock_needs_no_place)
+TEST_WITH(a_free_lock_needs_no_place, set_up, tear_down)
 {
     uint64_t fh;
     const uint64_t f = (uint64_t)T_COUNT(k_create(&node.ann, FUSE_ROOT_ID, "f", 0644, &fh));
@@ -99,8 +99,4 @@ TEST(a_free_lock_needs_no_place)
     T_ERRNO(ENOLCK, k_lock(&node.ann, FUSE_SETLKW, f, fh, 2, F_WRLCK));
 }
 
-#define SERVED(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-T_MAIN(SERVED(one_user_gets_500_of_a_mounts_600_places),
-       SERVED(the_last_256_places_are_for_each_mounts_first_64),
-       SERVED(one_certificate_leaves_places_to_others),
-       SERVED(waiters_get_a_quarter_of_the_descriptors), SERVED(a_free_lock_needs_no_place))
+T_MAIN()

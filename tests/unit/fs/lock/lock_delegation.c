@@ -430,21 +430,4 @@ TEST(a_lock_given_out_here_is_listed_here_and_elsewhere_its_mount)
     pair_end(&w);
 }
 
-T_MAIN(T(a_mount_that_locks_alone_asks_nothing),
-       T(a_lock_given_out_here_is_listed_here_and_elsewhere_its_mount),
-       T(a_program_that_locks_once_leaves_the_list_in_the_row),
-       T(a_lock_given_out_here_excludes_the_other_mount),
-       T(what_a_look_says_of_a_file_that_nobody_locks_is_true),
-       T(getlk_reports_the_conflicting_lock_with_the_lowest_offset),
-       T(what_was_written_under_such_a_lock_is_there_for_the_next_holder),
-       T(a_process_here_that_waits_gets_the_lock),
-       T(a_process_of_another_mount_that_waits_gets_the_lock),
-       T(a_mount_whose_session_has_ended_gives_out_none),
-       T(a_mount_that_knows_of_its_sessions_end_gives_out_none),
-       T(a_mount_that_is_closed_gives_its_lists_back),
-       T(a_list_that_is_asked_for_does_not_wait_for_those_of_a_silent_group),
-       T(locks_outlive_a_change_of_leader), T(a_list_that_nobody_uses_is_given_back),
-       T(a_lock_taken_with_a_list_that_nobody_heard_of_is_released),
-       T(a_list_that_comes_late_takes_nothing),
-       T(a_list_whose_return_may_still_happen_gives_out_none),
-       T(mounts_of_an_older_level_meet_no_such_row), T(whoever_has_a_lock_has_it_alone))
+T_MAIN()

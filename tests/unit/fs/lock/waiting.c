@@ -34,5 +34,4 @@ TEST(a_mount_whose_wakeups_are_outdated_tries_few_until_one_holds)
     pair_end(&w);
 }
 
-T_MAIN(T(a_kept_ticket_goes_only_to_an_equal_request),
-       T(a_mount_whose_wakeups_are_outdated_tries_few_until_one_holds))
+T_MAIN()

@@ -344,19 +344,4 @@ TEST(a_mount_answers_others_while_it_deletes_many_files)
     fake_cluster_destroy(l.k);
 }
 
-T_MAIN(T(a_removed_directory_leaves_no_attributes),
-       T(a_mount_hears_at_once_when_another_asks_what_it_uses),
-       T(a_removed_file_that_is_open_does_not_delay_the_others),
-       T(a_removed_file_that_is_closed_during_a_question_is_reclaimed_soon),
-       T(a_file_removed_right_after_a_question_is_asked_about_soon),
-       T(more_files_than_one_question_holds_go_without_a_pause),
-       T(removed_files_are_deleted_many_at_a_time),
-       T(a_mount_asks_for_no_row_of_a_removed_file_that_it_knows),
-       T(a_file_that_grows_after_its_removal_leaves_no_blocks),
-       T(what_another_mount_writes_to_a_removed_file_goes_with_it),
-       T(a_directory_replaced_by_a_rename_leaves_no_attributes),
-       T(a_removed_file_leaves_no_attributes), T(a_removal_that_was_interrupted_is_ended_by_others),
-       T(a_file_that_another_mount_had_open_is_reclaimed_later),
-       T(an_idle_mount_reclaims_what_an_ended_one_has_left),
-       T(a_mount_answers_others_while_it_deletes_a_large_file),
-       T(a_mount_answers_others_while_it_deletes_many_files))
+T_MAIN()

@@ -137,11 +137,4 @@ TEST(no_mount_is_asked_about_an_unnamed_file_that_got_a_name)
     pair_end(&w);
 }
 
-T_MAIN(T(a_file_that_this_mount_removes_stays_until_it_is_forgotten),
-       T(a_file_that_another_mount_removes_stays_until_it_is_forgotten),
-       T(each_kernel_is_asked_to_forget_a_removed_file),
-       T(a_reference_that_comes_after_the_answer_to_a_reclaimer_protects_nothing),
-       T(an_answer_about_another_file_costs_a_reference_nothing),
-       T(a_reference_protects_again_under_the_next_session),
-       T(a_file_that_was_removed_between_two_sessions_is_lost_and_holds_no_space),
-       T(no_mount_is_asked_about_an_unnamed_file_that_got_a_name))
+T_MAIN()

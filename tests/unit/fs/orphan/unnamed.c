@@ -81,5 +81,4 @@ TEST(with_its_session_it_is_lost)
     pair_end(&w);
 }
 
-T_MAIN(T(a_file_without_a_name_is_there_until_it_is_closed), T(a_link_gives_it_a_name_to_stay),
-       T(a_file_that_lost_its_last_name_gets_no_other), T(with_its_session_it_is_lost))
+T_MAIN()

@@ -289,17 +289,4 @@ TEST(the_group_of_a_miss_rests_briefly_if_any_of_its_requests_is_late)
     pair_end(&p);
 }
 
-T_MAIN(T(a_directory_that_others_keep_changing_is_read_alone),
-       T(a_listing_that_cannot_be_cached_is_not_fetched_at_every_lookup),
-       T(the_group_of_a_miss_rests_briefly_if_any_of_its_requests_is_late),
-       T(du_rarely_waits_and_fetches_no_contents),
-       T(a_backup_rarely_waits_with_or_without_writeback), T(a_backup_of_a_snapshot_rarely_waits),
-       T(a_walk_after_an_election_is_prefetched_again),
-       T(contents_and_history_count_for_the_limit_of_snapshots),
-       T(a_mount_without_promises_prefetches_nothing),
-       T(lookups_alone_fetch_the_listing_of_a_large_directory),
-       T(the_check_for_capabilities_before_a_chown_asks_nothing),
-       T(a_walk_beside_a_delegation_is_prefetched_and_recalls_nothing),
-       T(prefetching_does_not_send_the_writeback_log),
-       T(a_silent_group_rests_while_the_other_is_still_prefetched),
-       T(prefetched_contents_do_not_hide_a_lost_write))
+T_MAIN()

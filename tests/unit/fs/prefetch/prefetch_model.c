@@ -164,5 +164,4 @@ TEST(what_was_prefetched_hides_no_change_with_writeback)
     run(WRITEBACK_FIRST);
 }
 
-T_MAIN(T(what_was_prefetched_hides_no_change),
-       T(what_was_prefetched_hides_no_change_with_writeback))
+T_MAIN()

@@ -490,25 +490,4 @@ TEST(every_mount_waits_for_quota_whose_release_a_silent_mount_delays)
     pair_end(&p);
 }
 
-T_MAIN(T(a_limit_is_set_read_changed_and_removed_and_never_listed),
-       T(a_bad_limit_is_refused_and_changes_nothing),
-       T(no_quota_can_be_set_while_old_mounts_may_run), T(removing_the_directory_ends_its_quota),
-       T(one_mount_writes_or_appends_exactly_up_to_the_limit_and_close_succeeds),
-       T(a_full_quota_still_allows_overwriting_and_shrinking_but_no_growth_of_any_kind),
-       T(one_mount_creates_exactly_up_to_the_limit_and_the_directory_is_one_of_the_files),
-       T(removing_or_rewriting_a_file_frees_its_quota_for_the_very_next_write),
-       T(a_rewritten_file_gets_its_old_contents_back_if_a_write_exceeds_the_quota),
-       T(old_contents_do_not_come_back_if_other_files_have_taken_their_quota),
-       T(a_directory_with_its_own_quota_does_not_count_for_the_one_above),
-       T(four_writers_on_four_mounts_pass_the_limit_by_three_shares_at_most),
-       T(a_group_that_does_not_answer_counts_with_its_last_usage),
-       T(a_tree_without_a_quota_has_no_usage_rows_and_starts_no_thread),
-       T(with_write_back_creates_under_a_quota_are_logged_and_merged_into_one_batch),
-       T(with_write_back_a_limit_that_is_lowered_fails_no_batch),
-       T(nothing_is_renamed_or_linked_across_a_border),
-       T(a_directory_keeps_its_own_quota_when_it_is_renamed),
-       T(an_unnamed_file_counts_where_it_gets_its_name),
-       T(a_file_with_older_links_on_both_sides_counts_once_and_can_be_renamed_on_each),
-       T(df_shows_the_quota_but_no_more_space_than_the_disks_have),
-       T(the_list_has_each_quota_with_its_present_path),
-       T(every_mount_waits_for_quota_whose_release_a_silent_mount_delays))
+T_MAIN()

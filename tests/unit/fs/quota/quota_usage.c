@@ -512,20 +512,4 @@ TEST(after_a_salvage_the_usage_is_that_of_the_files_that_are_left)
     }
 }
 
-T_MAIN(T(an_existing_tree_is_counted_without_a_change_of_its_times_or_data_versions),
-       T(a_file_with_several_names_in_one_directory_is_counted_once),
-       T(another_mount_finishes_the_count_wherever_the_first_has_died),
-       T(a_mount_that_has_lost_its_write_back_log_leaves_the_count_to_others),
-       T(a_new_mount_takes_up_an_unfinished_count_by_itself),
-       T(a_file_that_is_renamed_before_the_walk_reaches_it_is_counted_at_once),
-       T(a_file_can_be_renamed_between_directories_that_the_walk_has_and_has_not_reached),
-       T(a_flush_charges_the_quota_that_the_file_has_by_then),
-       T(a_create_and_an_rmdir_use_the_quota_that_the_directory_has_by_then),
-       T(two_mounts_that_reclaim_one_file_take_it_off_once),
-       T(a_removed_quota_leaves_no_row_for_an_unlinked_file_that_is_still_open),
-       T(a_removed_quota_leaves_no_row_if_another_is_set_during_the_walk),
-       T(a_file_that_is_reclaimed_while_its_quota_is_removed_is_taken_off_once),
-       T(a_write_back_batch_that_is_sent_again_counts_once),
-       T(old_contents_that_come_back_on_a_full_disk_count_again),
-       T(usage_is_exact_and_every_file_is_counted_while_two_mounts_change_trees_and_quotas),
-       T(after_a_salvage_the_usage_is_that_of_the_files_that_are_left))
+T_MAIN()

@@ -146,10 +146,4 @@ TEST(extended_attributes_count_for_the_owner_and_go_with_a_chown)
     pair_end(&p);
 }
 
-T_MAIN(T(extended_attributes_count_for_the_owner_and_go_with_a_chown),
-       T(a_user_at_the_limit_is_refused_in_the_whole_tree_and_others_are_not),
-       T(the_limit_of_the_tree_applies_too),
-       T(a_quota_that_gets_a_limit_for_users_keeps_its_own_and_is_counted_by_owner),
-       T(no_row_is_left_of_a_quota_that_is_removed),
-       T(buffered_data_counts_for_the_new_owner_whichever_mount_changes_it),
-       T(a_change_of_owner_counts_once_in_a_write_back_batch_that_is_sent_again))
+T_MAIN()

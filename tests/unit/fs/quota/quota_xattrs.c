@@ -330,18 +330,4 @@ TEST(after_a_salvage_only_the_attributes_that_are_left_count)
     }
 }
 
-T_MAIN(T(usage_follows_each_set_replacement_and_removal_on_any_kind_of_inode),
-       T(at_the_limit_an_attribute_cannot_be_added_or_grow_but_can_be_replaced),
-       T(attributes_count_until_the_last_name_of_their_inode_is_gone),
-       T(a_rewrite_keeps_the_charge_and_a_clone_takes_none_along),
-       T(acls_and_file_capabilities_are_part_of_the_inode_and_take_no_bytes),
-       T(without_a_quota_a_change_is_one_request),
-       T(a_write_back_batch_that_only_sets_an_attribute_counts_once_when_it_is_sent_again),
-       T(a_new_quota_counts_the_attributes_of_its_tree_and_gives_them_back_when_it_ends),
-       T(a_file_that_is_renamed_or_linked_ahead_of_the_walk_brings_its_attributes),
-       T(an_unnamed_file_is_linked_into_a_quota_only_if_its_attributes_fit),
-       T(an_attribute_that_another_mount_sets_at_the_last_moment_is_counted_exactly),
-       T(attributes_of_level_6_are_not_taken_off_the_usage),
-       T(attributes_of_level_6_count_once_one_is_set_and_can_be_replaced_beyond_the_limit),
-       T(a_mount_that_has_not_heard_of_level_7_keeps_a_count_that_exists),
-       T(after_a_salvage_only_the_attributes_that_are_left_count))
+T_MAIN()

@@ -83,6 +83,4 @@ TEST(only_so_many_files_are_named)
     names(&p, all, 1, SEARCH_MS, "/f@0 ");
 }
 
-T_MAIN(T(a_file_is_named_once_with_its_first_block), T(a_name_is_found_in_another_shard),
-       T(blocks_without_a_name_belong_to_a_removed_file),
-       T(a_file_is_reported_although_the_time_is_over), T(only_so_many_files_are_named))
+T_MAIN()

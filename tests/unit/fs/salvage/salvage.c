@@ -313,9 +313,4 @@ TEST(a_clone_that_has_lost_a_block_is_listed_as_damaged)
     tree_finish(&t);
 }
 
-T_MAIN(T(a_directory_that_has_lost_an_entry_keeps_its_acls),
-       T(each_file_is_whole_or_listed_and_all_can_be_removed),
-       T(the_loss_of_the_superblock_costs_no_file),
-       T(the_data_of_a_lost_inode_is_in_lost_and_found),
-       T(the_data_of_a_clone_whose_inode_is_lost_is_in_lost_and_found),
-       T(a_clone_that_has_lost_a_block_is_listed_as_damaged))
+T_MAIN()

@@ -177,8 +177,4 @@ TEST(with_any_bit_flipped_the_file_is_refused_or_its_records_can_be_used)
     }
 }
 
-T_MAIN(T(the_next_process_finds_the_committed_records_and_no_others),
-       T(a_kill_at_any_moment_leaves_only_whole_records), T(removed_records_give_their_memory_back),
-       T(a_file_that_cannot_grow_still_gives_records_but_is_not_opened_again), T(version_1_is_read),
-       T(a_later_version_is_refused),
-       T(with_any_bit_flipped_the_file_is_refused_or_its_records_can_be_used))
+T_MAIN()

@@ -100,7 +100,7 @@ static int lock(struct volume *on, int type)
                         false);
 }
 
-TEST(after_a_drain_nothing_is_lost_or_reported)
+TEST_WITH(after_a_drain_nothing_is_lost_or_reported, set_up, tear_down)
 {
     put(f, "new", 0);
     assert_int_equal(data_drain(v), 0);
@@ -109,7 +109,8 @@ TEST(after_a_drain_nothing_is_lost_or_reported)
     assert_string_equal(text_of(peer.v, ino), "new");
 }
 
-TEST(buffered_data_is_reported_by_one_write_and_one_fsync_whatever_restarts_between)
+TEST_WITH(buffered_data_is_reported_by_one_write_and_one_fsync_whatever_restarts_between, set_up,
+          tear_down)
 {
     reopen(O_WRONLY);
     put(f, "new", 0);
@@ -131,7 +132,7 @@ static uint32_t state_version(void)
     return version;
 }
 
-TEST(a_lost_write_is_not_read_as_old_data_however_often_the_mount_crashes)
+TEST_WITH(a_lost_write_is_not_read_as_old_data_however_often_the_mount_crashes, set_up, tear_down)
 {
     char c;
     put(f, "longer", 1);
@@ -143,7 +144,7 @@ TEST(a_lost_write_is_not_read_as_old_data_however_often_the_mount_crashes)
     }
 }
 
-TEST(the_state_has_the_first_version_unless_a_file_is_marked)
+TEST_WITH(the_state_has_the_first_version_unless_a_file_is_marked, set_up, tear_down)
 {
     put(f, "new", 0);
     assert_int_equal(state_version(), 1);
@@ -153,7 +154,7 @@ TEST(the_state_has_the_first_version_unless_a_file_is_marked)
     assert_int_equal(state_version(), 1);
 }
 
-TEST(a_lock_is_recovered_if_the_session_times_out_between_two_processes)
+TEST_WITH(a_lock_is_recovered_if_the_session_times_out_between_two_processes, set_up, tear_down)
 {
     T_OK(lock(v, F_WRLCK));
     crash();
@@ -164,7 +165,7 @@ TEST(a_lock_is_recovered_if_the_session_times_out_between_two_processes)
     T_ERRNO(EAGAIN, lock(peer.v, F_WRLCK));
 }
 
-TEST(with_writeback_a_lost_buffer_fails_every_sync_until_it_is_acknowledged)
+TEST_WITH(with_writeback_a_lost_buffer_fails_every_sync_until_it_is_acknowledged, set_up, tear_down)
 {
     writeback = true;
     restart();
@@ -176,7 +177,7 @@ TEST(with_writeback_a_lost_buffer_fails_every_sync_until_it_is_acknowledged)
     T_OK(data_sync(v));
 }
 
-TEST(buffered_appends_are_reported)
+TEST_WITH(buffered_appends_are_reported, set_up, tear_down)
 {
     reopen(O_WRONLY | O_APPEND);
     put(f, "stored", 0);
@@ -185,7 +186,7 @@ TEST(buffered_appends_are_reported)
     T_ERRNO(EIO, volume_fsync(f));
 }
 
-TEST(the_loss_of_a_closed_file_waits_for_a_later_fsync)
+TEST_WITH(the_loss_of_a_closed_file_waits_for_a_later_fsync, set_up, tear_down)
 {
     put(f, "new", 0);
     restart();
@@ -195,7 +196,7 @@ TEST(the_loss_of_a_closed_file_waits_for_a_later_fsync)
     T_ERRNO(EIO, volume_fsync(f));
 }
 
-TEST(a_lock_stays_until_its_owner_releases_it)
+TEST_WITH(a_lock_stays_until_its_owner_releases_it, set_up, tear_down)
 {
     T_OK(lock(v, F_WRLCK));
     restart();
@@ -205,7 +206,7 @@ TEST(a_lock_stays_until_its_owner_releases_it)
     T_OK(lock(peer.v, F_WRLCK));
 }
 
-TEST(a_lock_whose_session_ended_meanwhile_is_reported_before_the_next_write)
+TEST_WITH(a_lock_whose_session_ended_meanwhile_is_reported_before_the_next_write, set_up, tear_down)
 {
     T_OK(lock(v, F_WRLCK));
     crash();
@@ -214,7 +215,7 @@ TEST(a_lock_whose_session_ended_meanwhile_is_reported_before_the_next_write)
     T_ERRNO(EIO, (int)volume_write(f, "x", 1, 0, &root));
 }
 
-TEST(a_reference_keeps_a_removed_file)
+TEST_WITH(a_reference_keeps_a_removed_file, set_up, tear_down)
 {
     struct volume_attr a;
     volume_file_close(TAKE(f));
@@ -226,7 +227,7 @@ TEST(a_reference_keeps_a_removed_file)
     T_EVENTUALLY(fake_count_keys(cluster, 'O') == 0);
 }
 
-TEST(a_file_without_a_name_can_still_get_one)
+TEST_WITH(a_file_without_a_name_can_still_get_one, set_up, tear_down)
 {
     struct volume_attr a;
     volume_file_close(f);
@@ -236,7 +237,7 @@ TEST(a_file_without_a_name_can_still_get_one)
     T_OK(volume_link(v, a.ino, FS_ROOT, "named", &root, &a));
 }
 
-TEST(a_rewrite_that_does_not_fit_still_gets_the_old_contents_back)
+TEST_WITH(a_rewrite_that_does_not_fit_still_gets_the_old_contents_back, set_up, tear_down)
 {
     reopen(O_WRONLY | O_TRUNC);
     restart();
@@ -247,16 +248,4 @@ TEST(a_rewrite_that_does_not_fit_still_gets_the_old_contents_back)
     assert_string_equal(text_of(peer.v, ino), "old");
 }
 
-#define FIXED(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-T_MAIN(FIXED(after_a_drain_nothing_is_lost_or_reported),
-       FIXED(buffered_data_is_reported_by_one_write_and_one_fsync_whatever_restarts_between),
-       FIXED(a_lost_write_is_not_read_as_old_data_however_often_the_mount_crashes),
-       FIXED(the_state_has_the_first_version_unless_a_file_is_marked),
-       FIXED(a_lock_is_recovered_if_the_session_times_out_between_two_processes),
-       FIXED(with_writeback_a_lost_buffer_fails_every_sync_until_it_is_acknowledged),
-       FIXED(buffered_appends_are_reported),
-       FIXED(the_loss_of_a_closed_file_waits_for_a_later_fsync),
-       FIXED(a_lock_stays_until_its_owner_releases_it),
-       FIXED(a_lock_whose_session_ended_meanwhile_is_reported_before_the_next_write),
-       FIXED(a_reference_keeps_a_removed_file), FIXED(a_file_without_a_name_can_still_get_one),
-       FIXED(a_rewrite_that_does_not_fit_still_gets_the_old_contents_back))
+T_MAIN()

@@ -137,10 +137,4 @@ TEST(a_billion_files_and_a_remount_every_two_minutes_for_eight_years_fit_32_bits
     }
 }
 
-T_MAIN(T(new_numbers_are_distinct_in_32_bits_and_in_a_double),
-       T(they_stay_so_within_a_snapshot_and_fit_a_signed_integer),
-       T(snapshots_share_no_number_with_each_other_or_the_live_tree),
-       T(they_differ_in_32_bits_from_the_numbers_of_earlier_releases),
-       T(numbers_beyond_32_bits_are_still_distinct_in_a_double),
-       T(a_range_gives_only_numbers_of_its_own_mounts_in_ascending_order),
-       T(a_billion_files_and_a_remount_every_two_minutes_for_eight_years_fit_32_bits))
+T_MAIN()

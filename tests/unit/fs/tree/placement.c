@@ -125,9 +125,4 @@ TEST(a_large_tree_is_spread_beyond_them)
     assert_true(place_with_local_leader(3000, &local) < 3 * 3000 / FAKE_SHARDS);
 }
 
-T_MAIN(T(a_small_tree_lies_in_one_shard), T(directories_below_the_root_are_spread),
-       T(a_directory_that_is_made_and_removed_again_and_again_stays_beside_its_parent),
-       T(a_large_tree_of_any_shape_is_spread_over_all_shards),
-       T(so_is_what_many_short_lived_mounts_add_to_one_directory),
-       T(a_small_tree_goes_to_shards_that_are_led_from_this_machine),
-       T(a_large_tree_is_spread_beyond_them))
+T_MAIN()

@@ -309,8 +309,4 @@ TEST(a_key_that_is_put_again_and_again_takes_one_write_and_bounded_memory)
     batch_destroy(b);
 }
 
-T_MAIN(T(transactions_give_the_same_answers_and_rows_one_by_one_and_in_batches),
-       T(versions_and_range_deletions_are_left_to_the_cluster),
-       T(the_cluster_accepts_a_batch_that_is_full_in_any_way),
-       T(a_batch_fences_each_shard_once_with_one_epoch_and_has_16_shards_at_most),
-       T(a_key_that_is_put_again_and_again_takes_one_write_and_bounded_memory))
+T_MAIN()

@@ -341,26 +341,4 @@ TEST(a_new_inode_number_waits_for_no_delegation_while_other_mounts_wait_for_a_tu
     pair_end(&p);
 }
 
-T_MAIN(T(another_mount_sees_logged_changes_even_if_it_had_cached_the_old_state),
-       T(a_new_inode_is_recalled_by_its_number_alone),
-       T(an_unused_delegation_is_returned_and_leaves_nothing_in_the_cache),
-       T(a_delegation_is_dirty_exactly_while_it_may_have_changes_in_the_log),
-       T(a_delegation_is_marked_clean_after_100_ms_or_ten_round_trips_up_to_a_second),
-       T(new_leaders_lose_nothing_and_write_back_goes_on),
-       T(nothing_is_logged_without_a_valid_lease),
-       T(a_delegation_that_comes_without_a_promise_is_returned_unused),
-       T(a_recalled_delegation_is_kept_until_its_changes_have_landed),
-       T(a_recall_is_met_while_a_batch_of_another_shard_is_stuck),
-       T(on_a_full_disk_the_log_lands_and_the_next_change_gets_the_error),
-       T(below_feature_level_6_the_option_does_nothing),
-       T(write_back_begins_with_the_third_change_of_a_burst),
-       T(the_root_its_files_and_all_below_jobs_are_never_delegated),
-       T(what_is_moved_into_jobs_is_given_back),
-       T(a_shared_directory_is_recalled_once_and_then_left_alone_with_its_files),
-       T(prefetching_by_another_mount_recalls_nothing),
-       T(the_files_of_an_old_directory_are_taken_with_it),
-       T(from_the_second_directory_of_a_tree_on_the_next_ones_are_taken_ahead),
-       T(sibling_directories_that_get_new_files_are_taken_together),
-       T(new_directories_gather_in_one_shard_which_changes_when_it_has_enough),
-       T(a_full_delegation_is_returned_and_taken_again),
-       T(a_new_inode_number_waits_for_no_delegation_while_other_mounts_wait_for_a_turn))
+T_MAIN()

@@ -157,9 +157,4 @@ TEST(nothing_is_reported_below_level_7)
     pair_end(&p);
 }
 
-T_MAIN(T(a_batch_for_a_silent_group_is_reported_to_the_other_group),
-       T(a_clean_for_a_silent_group_is_reported),
-       T(reports_are_repeated_until_the_batch_has_landed),
-       T(the_wait_of_a_batch_counts_from_its_first_change),
-       T(the_wait_of_a_batch_begins_again_after_an_error), T(nothing_is_reported_below_level_7),
-       T(the_wait_of_a_batch_goes_on_when_it_is_refused_for_damage))
+T_MAIN()

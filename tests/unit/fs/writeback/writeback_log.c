@@ -464,30 +464,4 @@ TEST(a_batch_that_fails_for_a_passing_reason_is_sent_again)
     pair_end(&p);
 }
 
-T_MAIN(T(changes_return_before_they_are_sent_and_leave_in_one_batch),
-       T(a_batch_that_nobody_waits_for_is_sent_when_it_is_old_enough),
-       T(fsync_of_any_file_makes_all_earlier_changes_durable),
-       T(fsync_of_a_directory_includes_the_buffered_writes_of_open_files),
-       T(a_synchronous_write_or_append_is_durable_when_it_returns),
-       T(changes_under_a_lock_are_durable_when_it_is_released_even_if_that_needs_no_request),
-       T(closing_the_volume_sends_the_log_and_returns_the_delegations),
-       T(a_direct_write_lands_after_all_that_was_logged_and_is_dated_later),
-       T(times_are_the_same_before_and_after_a_change_has_landed),
-       T(what_the_cache_has_evicted_is_read_after_the_log_has_landed),
-       T(background_reads_see_logged_changes_too),
-       T(a_file_is_not_reclaimed_before_its_unlink_has_landed),
-       T(a_read_does_not_wait_for_changes_of_other_keys),
-       T(nothing_is_logged_on_an_inode_that_an_abandoned_write_compares),
-       T(a_batch_that_is_refused_for_damage_is_sent_again),
-       T(blocks_in_other_shards_are_logged_only_for_a_new_file),
-       T(a_file_that_is_part_logged_and_part_direct_is_whole),
-       T(extended_attributes_are_known_to_be_absent_only_until_one_is_set),
-       T(no_change_is_logged_while_the_oldest_is_too_old),
-       T(a_change_waits_for_a_full_log_and_can_be_interrupted),
-       T(a_logged_or_buffered_change_cannot_be_withdrawn),
-       T(a_lost_log_leaves_a_prefix_of_whole_changes),
-       T(after_a_loss_all_changes_fail_and_reads_show_the_cluster),
-       T(lost_contents_are_not_taken_for_those_that_another_mount_writes_next),
-       T(a_session_that_ends_with_an_empty_log_loses_nothing),
-       T(a_batch_under_a_delegation_that_is_gone_overwrites_nothing),
-       T(a_batch_that_fails_for_a_passing_reason_is_sent_again))
+T_MAIN()

@@ -125,7 +125,4 @@ TEST(a_reclaim_that_has_seen_a_lost_unlink_deletes_nothing_afterwards)
     pair_end(&p);
 }
 
-T_MAIN(T(until_resume_a_file_opens_only_for_reading), T(after_resume_changes_are_logged_again),
-       T(only_the_handles_of_files_that_lost_changes_keep_their_error),
-       T(resume_does_not_acknowledge_a_later_loss), T(a_mount_without_write_back_cannot_be_resumed),
-       T(a_reclaim_that_has_seen_a_lost_unlink_deletes_nothing_afterwards))
+T_MAIN()

@@ -159,8 +159,4 @@ TEST(changes_that_are_logged_after_a_clone_reach_only_their_own_file)
     pair_end(&p);
 }
 
-T_MAIN(T(a_snapshot_has_all_that_its_own_mount_has_logged_or_buffered),
-       T(taking_and_reading_a_snapshot_recalls_nothing_from_another_mount),
-       T(a_snapshot_has_a_prefix_of_the_changes_of_another_mount),
-       T(a_clone_has_what_any_mount_has_logged_of_its_source),
-       T(changes_that_are_logged_after_a_clone_reach_only_their_own_file))
+T_MAIN()

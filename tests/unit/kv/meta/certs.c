@@ -109,8 +109,4 @@ TEST(a_damaged_row_of_a_listed_certificate_is_refused)
     kvt_destroy(f);
 }
 
-T_MAIN(T(a_renewed_certificate_is_listed_once_with_its_latest_expiry),
-       T(a_revoked_certificate_leaves_the_list_for_good),
-       T(a_full_list_takes_only_renewals_until_one_is_revoked),
-       T(what_no_certificate_of_a_client_can_say_is_refused),
-       T(a_damaged_row_of_a_listed_certificate_is_refused))
+T_MAIN()

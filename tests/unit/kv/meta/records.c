@@ -122,8 +122,4 @@ TEST(a_damaged_row_of_a_record_is_refused)
     kvt_destroy(f);
 }
 
-T_MAIN(T(a_record_has_its_last_value_and_index_after_a_restart), T(an_empty_value_removes_a_record),
-       T(a_record_that_changed_since_it_was_read_is_not_overwritten),
-       T(a_repeated_command_succeeds_and_changes_nothing), T(a_prefix_finds_its_records_in_order),
-       T(a_full_table_takes_no_new_name_but_changes_old_ones),
-       T(names_and_values_beyond_their_limits_are_refused), T(a_damaged_row_of_a_record_is_refused))
+T_MAIN()

@@ -44,5 +44,4 @@ TEST(a_damaged_row_of_a_revoked_certificate_is_refused)
     kvt_destroy(f);
 }
 
-T_MAIN(T(a_revoked_certificate_stays_so_after_a_restart_too), T(without_a_key_nothing_is_revoked),
-       T(a_damaged_row_of_a_revoked_certificate_is_refused))
+T_MAIN()

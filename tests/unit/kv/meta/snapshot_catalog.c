@@ -138,10 +138,4 @@ TEST(below_level_7_that_time_is_not_stored)
     kvt_destroy(f);
 }
 
-T_MAIN(T(snapshots_are_listed_by_number_after_a_restart),
-       T(a_number_is_gone_only_once_it_was_given_up_or_removed),
-       T(a_number_that_is_gone_never_comes_back),
-       T(giving_up_an_attempt_that_has_completed_keeps_its_snapshot),
-       T(a_name_must_be_valid_and_new),
-       T(the_time_of_the_last_change_rises_although_the_clock_goes_back),
-       T(below_level_7_that_time_is_not_stored))
+T_MAIN()

@@ -677,24 +677,4 @@ TEST(nothing_waits_for_the_disk_and_all_bodies_are_fetched_together)
     cold_destroy();
 }
 
-T_MAIN(T(large_values_are_bodies_only_after_the_command),
-       T(without_marks_only_keys_that_may_have_a_body_are_read_before_a_blind_write),
-       T(a_missing_body_is_damage_and_not_an_absent_key), T(views_and_loans_read_bodies),
-       T(a_damaged_row_of_marks_is_reported_at_opening), T(a_missing_mark_is_not_found),
-       T(a_read_at_a_mark_has_no_writes_and_no_delegation), T(compares_see_the_keys_of_the_mark),
-       T(a_mark_that_is_set_again_keeps_its_counter), T(a_shard_has_a_bounded_number_of_marks),
-       T(a_shard_that_arrived_during_the_hold_is_not_marked), T(a_key_is_kept_once_for_each_mark),
-       T(a_scan_passes_over_a_bounded_number_of_newer_keys_and_says_where_to_continue),
-       T(a_scan_for_a_backup_has_the_counter_and_only_newer_values),
-       T(keys_have_the_same_body_name_only_if_they_share_the_body),
-       T(a_drop_during_a_sweep_asks_for_another_pass),
-       T(what_marks_hold_is_what_dropping_them_frees),
-       T(a_clone_is_the_only_write_and_stays_in_one_shard), T(a_clone_is_never_prepared),
-       T(a_clone_from_a_missing_mark_fails_and_deletes_nothing),
-       T(one_clone_does_a_bounded_number_of_keys),
-       T(values_from_before_bodies_are_copied_once_and_in_bounded_steps),
-       T(watchers_hear_of_the_target_of_a_clone_and_not_of_its_source),
-       T(a_delegation_stops_a_clone_of_live_keys_and_nothing_at_a_mark),
-       T(only_bodies_that_go_count_as_freed),
-       T(a_shard_that_was_staged_in_part_is_consistent_after_its_repair),
-       T(nothing_waits_for_the_disk_and_all_bodies_are_fetched_together))
+T_MAIN()

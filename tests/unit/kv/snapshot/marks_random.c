@@ -142,6 +142,4 @@ TEST(a_replica_whose_reads_miss_has_the_same_rows_and_answers)
     }
 }
 
-T_MAIN(T(each_mark_shows_the_map_of_its_time_and_leaves_nothing_behind),
-       T(each_crash_point_is_consistent_and_leads_to_the_same_rows),
-       T(a_replica_whose_reads_miss_has_the_same_rows_and_answers))
+T_MAIN()

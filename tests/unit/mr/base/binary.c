@@ -133,13 +133,4 @@ TEST(text_that_parses_as_a_protocol_buffer_is_text)
     assert_false(is_binary_repeated("\n\xe2\x82\xac 5\fnext page"));
 }
 
-T_MAIN(T(text_in_any_encoding_is_text), T(a_damaged_log_is_text),
-       T(even_tiny_images_and_arrays_are_binary),
-       T(utf16_with_a_complete_last_line_needs_no_newline),
-       T(a_sample_of_a_stream_has_its_two_ends_however_it_arrives),
-       T(hive_rows_with_nested_columns_are_text),
-       T(the_same_bytes_without_values_between_them_are_binary),
-       T(hive_rows_of_equal_width_need_no_last_newline),
-       T(lengths_and_small_numbers_are_no_separators_of_hive),
-       T(a_last_byte_of_10_makes_no_table_of_binary_records), T(protocol_buffers_are_binary),
-       T(text_that_parses_as_a_protocol_buffer_is_text))
+T_MAIN()

@@ -220,9 +220,4 @@ TEST(without_the_right_to_make_groups_there_are_none)
     assert_false(g_file_test(note, G_FILE_TEST_IS_SYMLINK));
 }
 
-T_MAIN(T(what_forks_without_pause_ends_with_a_job_that_is_killed),
-       T(a_command_that_leaves_what_forks_without_pause_succeeds_without_it),
-       T(each_task_has_a_group_that_goes_with_it),
-       T(what_a_crashed_node_left_ends_when_it_starts_again),
-       T(tasks_run_though_the_group_of_the_node_was_once_killed),
-       T(without_the_right_to_make_groups_there_are_none))
+T_MAIN()

@@ -170,6 +170,4 @@ TEST(grep_gives_the_same_lines_whether_a_pattern_has_literals_or_not)
     g_rand_free(r);
 }
 
-T_MAIN(T(literals_are_found_in_a_pattern), T(the_longest_literal_is_found_wherever_it_lies),
-       T(a_text_without_the_literals_of_a_pattern_does_not_match_it),
-       T(grep_gives_the_same_lines_whether_a_pattern_has_literals_or_not))
+T_MAIN()

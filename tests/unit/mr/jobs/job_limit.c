@@ -99,6 +99,4 @@ TEST(jobs_that_an_older_mount_has_submitted_run_at_once)
     rig_end(&g);
 }
 
-T_MAIN(T(a_user_with_a_thousand_jobs_hears_what_to_do_before_the_next_one),
-       T(jobs_of_a_user_begin_in_the_order_of_their_submission_some_at_a_time),
-       T(jobs_that_an_older_mount_has_submitted_run_at_once))
+T_MAIN()

@@ -169,12 +169,4 @@ TEST(the_status_page_gives_up_if_a_directory_is_out_of_reach)
     rig_end(&g);
 }
 
-T_MAIN(T(an_input_that_matches_nothing_says_what_to_write),
-       T(a_command_that_fails_is_told_with_its_file_and_grep_with_ok_exit),
-       T(a_limit_that_ends_a_part_of_a_command_is_named),
-       T(a_failure_anywhere_in_a_pipeline_counts_if_that_is_wished),
-       T(last_error_tells_of_a_spec_that_cannot_be_written_because_its_job_runs),
-       T(a_file_that_is_not_what_its_suffix_says_is_named),
-       T(the_status_page_tells_an_error_only_if_everybody_may_read_it),
-       T(the_status_page_shows_the_jobs_beside_one_of_a_newer_release),
-       T(the_status_page_gives_up_if_a_directory_is_out_of_reach))
+T_MAIN()

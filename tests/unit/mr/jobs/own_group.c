@@ -85,5 +85,4 @@ TEST(a_group_that_is_another_users_first_may_not)
     users[1].pw_gid = 1001;
 }
 
-T_MAIN(T(a_group_with_nobody_else_in_it_may_write_to_a_spec),
-       T(a_group_with_another_member_may_not), T(a_group_that_is_another_users_first_may_not))
+T_MAIN()

@@ -123,6 +123,4 @@ TEST(what_is_no_run_of_this_user_and_job_stays)
     rig_end(&g);
 }
 
-T_MAIN(T(so_many_earlier_runs_stay_as_the_job_says), T(without_a_word_the_last_ten_stay),
-       T(failures_cost_no_result), T(a_check_costs_no_result), T(runs_older_than_the_job_says_go),
-       T(what_is_no_run_of_this_user_and_job_stays))
+T_MAIN()

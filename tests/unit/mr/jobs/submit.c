@@ -290,15 +290,4 @@ TEST(a_submission_that_fails_at_the_release_writes_last_error)
     assert_true(refused > 0);
 }
 
-T_MAIN(T(an_empty_directory_is_replaced_by_one_with_the_mode_of_the_new_run),
-       T(an_empty_directory_does_not_block_a_later_run),
-       T(the_empty_directory_of_another_user_stays), T(a_file_or_a_directory_with_files_stays),
-       T(a_missing_spec_file_is_written_again), T(an_empty_spec_file_is_written_again),
-       T(a_record_without_its_directory_does_not_block_the_name),
-       T(concurrent_submissions_make_one_run),
-       T(the_loser_neither_fails_nor_launches_the_job_of_the_winner),
-       T(the_loser_does_not_move_the_run_of_the_winner_into_the_history),
-       T(a_submission_succeeds_although_the_loser_removes_its_directory),
-       T(each_open_file_keeps_the_result_of_its_own_close),
-       T(a_job_that_was_refused_for_lack_of_space_does_not_run),
-       T(a_submission_that_fails_at_the_release_writes_last_error))
+T_MAIN()

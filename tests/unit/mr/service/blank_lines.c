@@ -166,12 +166,4 @@ TEST(the_first_update_after_the_upgrade_reads_all_blank_rows)
     rig_end(&g);
 }
 
-T_MAIN(T(a_blank_first_split_of_an_incremental_job_has_no_rows),
-       T(an_appended_first_record_decides_about_the_lines_above_it),
-       T(blank_members_follow_the_first_record), T(a_header_after_blank_members_is_never_a_row),
-       T(the_header_may_be_in_a_later_split_than_the_title),
-       T(a_head_of_blank_lines_must_be_followed_by_one_column),
-       T(comments_or_the_first_record_may_fill_the_head),
-       T(a_node_reads_blank_lines_as_the_older_nodes_beside_it),
-       T(a_run_that_outlasts_the_upgrade_fails_at_a_blank_row),
-       T(the_first_update_after_the_upgrade_reads_all_blank_rows))
+T_MAIN()

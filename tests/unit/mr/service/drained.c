@@ -130,8 +130,4 @@ TEST(a_worker_that_falls_asleep_while_jobs_are_off_leaves_its_slots_on_record)
     rig_end(&g);
 }
 
-T_MAIN(T(a_worker_that_falls_asleep_while_jobs_are_off_leaves_its_slots_on_record),
-       T(a_drained_node_gets_no_task),
-       T(a_task_of_a_node_that_is_drained_ends_in_peace_and_its_output_is_read_there),
-       T(while_all_nodes_are_drained_a_job_waits_and_says_why),
-       T(a_task_that_failed_does_not_wait_for_a_drained_node))
+T_MAIN()

@@ -311,23 +311,4 @@ TEST(a_stage_is_told_to_set_format_before_sep)
     rig_end(&g);
 }
 
-T_MAIN(T(a_record_with_a_number_that_a_piped_script_passes_on_is_not_taken_for_a_header),
-       T(piped_scripts_that_begin_with_different_rows_print_no_header),
-       T(a_piped_script_may_print_the_header_of_each_file_or_a_title),
-       T(a_numbered_column_must_not_move_between_any_two_files),
-       T(a_moved_column_is_found_after_a_megabyte_of_other_names),
-       T(more_names_than_can_be_compared_fail_the_job),
-       T(each_side_of_a_join_has_its_own_positions), T(a_name_that_a_header_has_twice_can_move),
-       T(a_command_gets_all_files_in_the_order_that_their_header_names),
-       T(a_command_that_may_rely_on_the_order_of_each_file_gets_a_warning),
-       T(a_reordered_row_of_another_width_keeps_its_values_under_their_names),
-       T(other_names_reach_a_command_as_they_are_with_one_warning),
-       T(the_order_is_found_behind_many_blank_files), T(each_side_of_a_join_has_its_own_order),
-       T(an_incremental_job_keeps_its_order_when_another_file_comes_first),
-       T(an_odd_constant_fails_the_job_unless_some_task_finds_it),
-       T(a_word_within_a_name_is_no_name), T(rows_are_reordered_up_to_the_last_column),
-       T(copied_rows_are_found_in_any_kind_of_stage),
-       T(a_reduce_command_must_begin_with_a_header_whatever_the_map_prints),
-       T(a_stage_without_header_may_pass_one_on), T(parts_may_order_new_names_differently),
-       T(a_single_name_of_a_piped_script_may_be_a_value),
-       T(a_stage_is_told_to_set_format_before_sep))
+T_MAIN()

@@ -316,19 +316,4 @@ TEST(a_value_that_is_no_number_fails_once_and_with_its_own_remedy)
     rig_end(&g);
 }
 
-T_MAIN(T(a_command_that_is_killed_within_a_pipeline_fails_the_job),
-       T(a_link_that_leads_out_of_the_file_system_is_named),
-       T(empty_files_beside_directories_are_not_taken_for_the_input),
-       T(status_counts_what_is_skipped_on_purpose), T(counters_that_are_dropped_are_counted),
-       T(compressed_files_are_recognized_whatever_their_names),
-       T(a_large_compressed_file_under_another_name_is_one_task),
-       T(compression_is_not_guessed_where_the_job_wants_the_bytes),
-       T(a_command_that_decompresses_a_second_time_fails_the_job),
-       T(an_archive_is_not_taken_for_lines),
-       T(a_missing_command_fails_the_job_anywhere_in_a_pipeline),
-       T(other_failures_within_a_pipeline_count_only_with_pipefail),
-       T(grep_refuses_a_backslash_that_would_be_lost),
-       T(status_counts_the_files_that_are_read_under_several_names),
-       T(a_numeric_sort_of_a_table_takes_only_numbers),
-       T(each_line_of_a_bad_record_counts_for_skip_bad),
-       T(a_value_that_is_no_number_fails_once_and_with_its_own_remedy))
+T_MAIN()

@@ -162,7 +162,4 @@ TEST(a_job_gives_its_result_at_whatever_step_a_worker_dies)
     expect_result_at_each_step(true);
 }
 
-T_MAIN(T(a_coordinator_ends_while_another_thread_waits_for_a_new_session),
-       T(a_node_stops_though_it_cannot_remove_the_output_of_a_task),
-       T(a_job_gives_its_result_at_whatever_step_its_coordinator_dies),
-       T(a_job_gives_its_result_at_whatever_step_a_worker_dies))
+T_MAIN()

@@ -105,9 +105,4 @@ TEST(an_error_shows_utf_8_as_it_is)
     rig_end(&g);
 }
 
-T_MAIN(T(no_row_of_a_piped_command_is_taken_for_a_header),
-       T(selected_json_reaches_a_command_as_it_was),
-       T(a_run_reads_tables_by_the_level_of_its_submission),
-       T(splits_above_the_first_record_change_no_result),
-       T(a_blank_file_has_rows_if_its_side_of_a_join_has_one_column),
-       T(an_error_shows_utf_8_as_it_is))
+T_MAIN()

@@ -121,11 +121,4 @@ TEST(the_plan_of_any_combination_of_keys_describes_the_same_job)
     assert_true(accepted > t_rounds(2000));
 }
 
-T_MAIN(T(specs_of_the_first_release_keep_their_meaning),
-       T(specs_of_the_second_release_keep_their_meaning),
-       T(specs_of_the_fourth_release_keep_their_meaning),
-       T(specs_of_the_fifth_release_keep_their_meaning),
-       T(specs_of_the_sixth_release_keep_their_meaning),
-       T(any_byte_but_a_blank_can_be_written_as_the_separator),
-       T(the_plan_of_a_job_on_tables_describes_the_same_job),
-       T(the_plan_of_any_combination_of_keys_describes_the_same_job))
+T_MAIN()

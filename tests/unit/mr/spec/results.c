@@ -135,9 +135,4 @@ TEST(each_map_reads_a_small_side_unless_the_result_or_the_cost_would_suffer)
     assert_int_equal(maps_of("reduce: @join id\nmode: keep\n", MIB(1)), 0);
 }
 
-T_MAIN(T(new_features_need_level_6_in_any_stage), T(a_join_that_cannot_be_meant_is_refused),
-       T(a_header_row_is_never_taken_for_data_nor_data_for_a_header),
-       T(sort_u_needs_equal_lines_in_one_partition), T(a_later_stage_must_repeat_sep_and_decimal),
-       T(sort_n_reads_exponents_after_select_and_not_in_older_specs),
-       T(where_cannot_take_the_partners_from_an_outer_join),
-       T(each_map_reads_a_small_side_unless_the_result_or_the_cost_would_suffer))
+T_MAIN()

@@ -352,22 +352,4 @@ TEST(if_there_are_too_many_gaps_the_largest_are_left_out)
     arrived->ops->close(arrived);
 }
 
-T_MAIN(
-    T(a_different_page_with_the_same_checksum_is_not_adopted_from_another_key),
-    T(without_old_maps_a_page_whose_neighbours_differ_is_not_adopted),
-    T(pages_that_the_old_maps_have_under_other_keys_are_not_adopted),
-    T(without_old_maps_two_adjacent_pages_are_adopted),
-    T(without_old_maps_a_single_page_is_adopted_from_the_place_that_the_sender_names),
-    T(if_there_are_too_many_gaps_the_largest_are_left_out),
-    T(a_store_that_has_arrived_takes_bad_pages_from_the_old_one_and_lists_the_rest),
-    T(a_store_that_reuses_a_file_keeps_a_page_that_the_old_one_has_repaired),
-    T(a_store_that_reuses_a_file_lists_what_the_old_one_knows_to_be_bad),
-    T(a_damaged_plain_value_that_was_written_to_takes_the_old_stores_copy_if_that_is_vouched_for),
-    T(a_checkpoint_goes_without_an_absent_file_and_its_receiver_lists_the_pages),
-    T(a_store_that_has_arrived_finds_a_page_in_the_old_ones_garbage),
-    T(a_bad_page_takes_an_old_copy_that_has_only_some_of_its_writes),
-    T(an_old_store_that_is_catching_up_gives_the_copy_that_was_vouched_for),
-    T(a_page_that_both_stores_know_to_be_bad_causes_no_search_of_the_old_files),
-    T(pages_that_the_old_maps_name_are_adopted_without_a_read),
-    T(without_old_maps_equal_pages_are_adopted_in_different_places),
-    T(a_page_that_is_known_to_be_bad_is_not_adopted))
+T_MAIN()

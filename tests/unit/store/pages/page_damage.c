@@ -445,32 +445,4 @@ TEST(a_lost_page_never_gets_the_bytes_of_the_plain_value_before_it)
     assert_int_equal(page_error(f, 0, BAD), STORE_DAMAGED);
 }
 
-T_MAIN(T(a_flipped_bit_costs_its_page_and_no_other),
-       T(an_unreadable_sector_costs_its_page_and_no_other),
-       T(a_page_that_is_wrong_only_in_the_cache_is_not_bad),
-       T(a_file_that_opens_at_the_second_try_has_no_bad_page),
-       T(a_lack_of_descriptors_fails_reads_and_edits_but_makes_no_page_bad),
-       T(a_read_that_must_not_wait_leaves_the_verdict_to_one_that_may),
-       T(the_list_survives_a_restart_but_being_lost_does_not),
-       T(an_iterator_names_a_damaged_value_and_goes_on_behind_it),
-       T(a_small_value_that_is_unreadable_is_damage_to_the_store),
-       T(a_file_that_is_absent_at_the_opening_costs_only_its_pages),
-       T(a_short_file_is_no_longer_used_after_its_repair),
-       T(a_file_that_is_put_back_gives_its_pages_again),
-       T(a_file_that_is_removed_while_it_has_a_descriptor_loses_nothing),
-       T(one_bad_page_has_the_rest_of_its_file_checked),
-       T(overwriting_cutting_or_deleting_a_bad_page_ends_the_damage),
-       T(small_writes_that_cover_a_bad_page_together_end_the_damage),
-       T(an_error_that_passes_loses_neither_the_old_bytes_nor_those_written_since),
-       T(a_bad_page_keeps_its_file_also_for_a_copy),
-       T(the_collector_lists_a_bad_page_leaves_it_and_comes_to_rest),
-       T(a_copy_repairs_a_page_only_if_it_has_its_checksum),
-       T(a_repair_leaves_a_page_that_was_overwritten_meanwhile),
-       T(a_page_that_was_written_to_takes_a_newer_copy_only_if_that_is_vouched_for),
-       T(nothing_vouches_for_a_copy_of_contents_that_other_bad_ones_have_replaced),
-       T(a_serial_is_not_used_again_after_a_restart),
-       T(a_view_reads_a_repaired_page_but_not_one_that_was_replaced),
-       T(a_plain_value_takes_only_a_copy_that_is_vouched_for),
-       T(a_write_to_an_unreadable_plain_value_keeps_it_until_the_error_passes),
-       T(a_copy_of_an_unreadable_plain_value_never_gets_the_bytes_of_its_successor),
-       T(a_lost_page_never_gets_the_bytes_of_the_plain_value_before_it))
+T_MAIN()

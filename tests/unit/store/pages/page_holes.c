@@ -229,14 +229,4 @@ TEST(the_holes_of_a_real_file_are_added_up_also_one_at_its_end)
     assert_int_equal(fs->hole_bytes(fs, path), MIB(2));
 }
 
-T_MAIN(T(flushed_garbage_is_freed_without_any_room),
-       T(holes_count_as_freed_once_and_not_as_garbage_after_a_restart),
-       T(a_collector_that_cannot_flush_punches_nothing_and_asks_for_room),
-       T(a_view_keeps_its_pages), T(a_checkpoint_keeps_its_pages), T(a_bad_page_keeps_its_place),
-       T(a_file_whose_lists_lack_a_value_is_not_punched),
-       T(a_deletion_that_overtakes_the_collector_is_not_punched_before_its_flush),
-       T(a_file_system_without_holes_gets_its_garbage_back_by_copying),
-       T(where_only_whole_extents_are_freed_a_file_is_copied_in_parts_that_fit),
-       T(the_holes_of_a_real_file_are_added_up_also_one_at_its_end),
-       T(garbage_in_compressed_files_is_not_taken_for_holes),
-       T(a_punched_side_file_loses_its_identity_also_if_no_hole_shows))
+T_MAIN()

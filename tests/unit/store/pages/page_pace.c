@@ -153,12 +153,4 @@ TEST(many_files_that_a_view_has_kept_for_long_go_when_it_is_closed)
     assert_in_range(count_files(f), 0, 1);
 }
 
-T_MAIN(T(files_that_do_not_change_are_not_due_for_a_survey),
-       T(among_many_files_those_with_the_most_garbage_are_emptied_first),
-       T(many_files_that_a_view_has_kept_for_long_go_when_it_is_closed),
-       T(overwrites_beyond_the_limit_wait_until_the_collector_has_gained_as_much),
-       T(a_store_whose_overwrites_do_not_wait_falls_behind), T(a_deletion_makes_nobody_wait),
-       T(new_data_waits_only_for_a_bounded_part_of_a_deletion),
-       T(a_burst_on_a_small_store_does_not_wait),
-       T(nobody_waits_for_garbage_that_a_checkpoint_keeps),
-       T(nobody_waits_for_a_collector_without_room))
+T_MAIN()

@@ -519,21 +519,5 @@ int main(int argc, char **argv)
 {
     if (argc == 4 && strcmp(argv[1], CHILD) == 0)
         overflow_the_memtable(argv[2], argv[3]);
-    const struct CMUnitTest tests[] = {
-        T(a_store_and_its_checkpoints_have_format_1_until_the_first_page_file),
-        T(the_store_of_a_release_opens_with_the_same_rows_and_format),
-        T(the_image_of_format_2_still_opens_and_goes_on),
-        T(a_short_file_costs_only_the_pages_that_it_lacks),
-        T(a_store_that_is_opened_to_read_changes_no_file),
-        T(a_damaged_blob_costs_its_value_and_no_other),
-        T(a_damaged_blob_that_only_a_view_has_is_lost_and_no_damage_to_the_store),
-        T(a_store_that_reuses_a_blob_file_keeps_a_value_that_the_old_one_has_repaired),
-        T(an_older_program_finds_no_list_of_damaged_values),
-        T(a_flush_that_rocksdb_begins_by_itself_has_its_pages_after_a_kill),
-        T(a_kill_in_the_barrier_leaves_no_map),
-        T(a_failed_barrier_fails_the_table),
-        T(the_barrier_does_not_wait_for_a_batch),
-        T(threads_read_collect_and_make_checkpoints_beside_writes),
-    };
-    return t_run(argc, argv, tests, ARRAY_LEN(tests));
+    return t_run(argc, argv, NULL, 0);
 }

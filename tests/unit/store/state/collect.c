@@ -400,20 +400,4 @@ TEST(closing_waits_for_no_copy)
         assert_true(++tries < 5);
 }
 
-T_MAIN(T(keys_deleted_before_a_restart_give_their_space_back),
-       T(overwritten_values_give_their_space_back_without_further_writes),
-       T(garbage_counts_at_once_if_rocksdb_finds_it_during_a_pass),
-       T(a_few_deleted_keys_cost_no_copy_of_all_small_values),
-       T(keys_that_had_to_stay_once_do_not_hold_back_later_ones),
-       T(keys_that_a_view_kept_until_a_restart_give_their_space_back),
-       T(a_flush_is_asked_for_only_if_it_fits),
-       T(on_a_full_disk_deletions_reserve_room_for_their_collection_for_a_while),
-       T(young_files_with_much_garbage_go_and_old_ones_with_little_are_not_copied),
-       T(little_garbage_is_collected_only_when_the_disk_is_nearly_full),
-       T(with_room_for_one_file_all_are_collected_one_after_another),
-       T(without_room_for_any_file_nothing_is_copied_or_claimed),
-       T(files_that_a_checkpoint_shares_are_not_copied_until_it_is_removed),
-       T(a_file_that_a_view_needs_is_not_copied_until_it_is_closed),
-       T(a_value_that_is_overwritten_only_in_memory_does_not_keep_its_file),
-       T(a_blob_file_with_a_damaged_footer_does_not_fail_the_store),
-       T(a_damaged_value_is_not_copied_and_does_not_fail_the_store), T(closing_waits_for_no_copy))
+T_MAIN()

@@ -194,13 +194,13 @@ static int tear_down(void **state UNUSED)
     return 0;
 }
 
-TEST(an_empty_node_gets_all_files)
+TEST_WITH(an_empty_node_gets_all_files, set_up, tear_down)
 {
     assert_int_equal(values_sent(&one, &two), 6);
     assert_holds(&two, 0, 6, 'a');
 }
 
-TEST(a_further_round_sends_only_the_new_files)
+TEST_WITH(a_further_round_sends_only_the_new_files, set_up, tear_down)
 {
     values_sent(&one, &two);
     fill(&one, 6, 8, 'b');
@@ -209,7 +209,7 @@ TEST(a_further_round_sends_only_the_new_files)
     assert_holds(&two, 6, 8, 'b');
 }
 
-TEST(a_file_that_is_reused_takes_no_more_space)
+TEST_WITH(a_file_that_is_reused_takes_no_more_space, set_up, tear_down)
 {
     values_sent(&one, &two);
     const ino_t before = stat_of(first_blob(&two)).st_ino;
@@ -218,7 +218,7 @@ TEST(a_file_that_is_reused_takes_no_more_space)
     assert_int_equal(stat_of(first_blob(&two)).st_nlink, 1);
 }
 
-TEST(a_restart_of_the_sender_changes_no_identity)
+TEST_WITH(a_restart_of_the_sender_changes_no_identity, set_up, tear_down)
 {
     values_sent(&one, &two);
     close_replica(&one);
@@ -226,7 +226,7 @@ TEST(a_restart_of_the_sender_changes_no_identity)
     assert_int_equal(values_sent(&one, &two), 0);
 }
 
-TEST(a_transfer_that_broke_off_keeps_the_files_that_were_whole)
+TEST_WITH(a_transfer_that_broke_off_keeps_the_files_that_were_whole, set_up, tear_down)
 {
     transfer(&one, &two, 4 * VALUE + VALUE / 2);
     assert_int_equal(values_sent(&one, &two), 2);
@@ -234,7 +234,7 @@ TEST(a_transfer_that_broke_off_keeps_the_files_that_were_whole)
     assert_false(delta_has_partial(store_files_posix(), two.dir));
 }
 
-TEST(files_keep_their_identity_when_they_are_passed_on)
+TEST_WITH(files_keep_their_identity_when_they_are_passed_on, set_up, tear_down)
 {
     values_sent(&one, &two);
     values_sent(&one, &three);
@@ -244,7 +244,7 @@ TEST(files_keep_their_identity_when_they_are_passed_on)
     assert_holds(&one, 6, 7, 'b');
 }
 
-TEST(a_file_of_another_store_is_not_reused_though_name_size_and_time_agree)
+TEST_WITH(a_file_of_another_store_is_not_reused_though_name_size_and_time_agree, set_up, tear_down)
 {
     fill(&two, 0, 6, 'b');
     const struct stat st = stat_of(first_blob(&one));
@@ -258,7 +258,8 @@ TEST(a_file_of_another_store_is_not_reused_though_name_size_and_time_agree)
 }
 
 /* The worst case: the catalog is newer than the rest, as in a copy that was made file by file. */
-TEST(a_store_that_was_restored_gives_new_identities_to_the_numbers_that_it_uses_again)
+TEST_WITH(a_store_that_was_restored_gives_new_identities_to_the_numbers_that_it_uses_again, set_up,
+          tear_down)
 {
     close_replica(&one);
     t_shell("cp -a %s %s.copy", one.dir, one.dir);
@@ -275,7 +276,7 @@ TEST(a_store_that_was_restored_gives_new_identities_to_the_numbers_that_it_uses_
     assert_holds(&two, 6, 8, 'c');
 }
 
-TEST(a_damaged_catalog_costs_only_a_whole_transfer)
+TEST_WITH(a_damaged_catalog_costs_only_a_whole_transfer, set_up, tear_down)
 {
     values_sent(&one, &two);
     t_shell("truncate -s -1 %s/" FILE_IDS_NAME, two.dir);
@@ -283,7 +284,7 @@ TEST(a_damaged_catalog_costs_only_a_whole_transfer)
     assert_holds(&two, 0, 6, 'a');
 }
 
-TEST(the_files_of_a_former_sender_are_kept_and_reported)
+TEST_WITH(the_files_of_a_former_sender_are_kept_and_reported, set_up, tear_down)
 {
     fill(&two, 0, 6, 'a');
     transfer(&one, &three, 4 * VALUE + VALUE / 2);
@@ -294,7 +295,7 @@ TEST(the_files_of_a_former_sender_are_kept_and_reported)
     assert_int_equal(values_sent(&one, &three), 2);
 }
 
-TEST(only_the_files_of_one_former_sender_are_kept)
+TEST_WITH(only_the_files_of_one_former_sender_are_kept, set_up, tear_down)
 {
     struct replica four = replica(4);
     fill(&two, 0, 6, 'a');
@@ -306,7 +307,7 @@ TEST(only_the_files_of_one_former_sender_are_kept)
     close_replica(&four);
 }
 
-TEST(a_sender_that_no_longer_has_the_files_is_not_reported_again)
+TEST_WITH(a_sender_that_no_longer_has_the_files_is_not_reported_again, set_up, tear_down)
 {
     fill(&two, 0, 6, 'a');
     values_sent(&one, &three);
@@ -317,7 +318,7 @@ TEST(a_sender_that_no_longer_has_the_files_is_not_reported_again)
     assert_int_equal(transfer(&two, &three, 0).other, 0);
 }
 
-TEST(what_other_senders_have_left_can_be_discarded_alone)
+TEST_WITH(what_other_senders_have_left_can_be_discarded_alone, set_up, tear_down)
 {
     fill(&two, 0, 6, 'a');
     transfer(&one, &three, 2 * VALUE + VALUE / 2);
@@ -327,7 +328,7 @@ TEST(what_other_senders_have_left_can_be_discarded_alone)
     assert_int_equal(values_sent(&two, &three), 2);
 }
 
-TEST(a_chunk_of_another_file_than_the_receiver_expects_is_refused)
+TEST_WITH(a_chunk_of_another_file_than_the_receiver_expects_is_refused, set_up, tear_down)
 {
     struct delta_offer *o = offer_of(&one);
     struct delta_writer *w = writer_of(&two, one.id);
@@ -349,7 +350,7 @@ TEST(a_chunk_of_another_file_than_the_receiver_expects_is_refused)
     delta_offer_destroy(o);
 }
 
-TEST(a_stream_that_ends_early_makes_no_store)
+TEST_WITH(a_stream_that_ends_early_makes_no_store, set_up, tear_down)
 {
     struct delta_offer *o = offer_of(&one);
     struct delta_writer *w = writer_of(&two, one.id);
@@ -509,23 +510,4 @@ TEST(gaps_that_overlap_or_lie_outside_the_needed_files_are_refused)
     files_mem_destroy(fs);
 }
 
-#define T3(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-T_MAIN(T3(an_empty_node_gets_all_files), T3(a_further_round_sends_only_the_new_files),
-       T3(a_file_that_is_reused_takes_no_more_space),
-       T3(a_restart_of_the_sender_changes_no_identity),
-       T3(a_transfer_that_broke_off_keeps_the_files_that_were_whole),
-       T3(files_keep_their_identity_when_they_are_passed_on),
-       T3(a_file_of_another_store_is_not_reused_though_name_size_and_time_agree),
-       T3(a_store_that_was_restored_gives_new_identities_to_the_numbers_that_it_uses_again),
-       T3(a_damaged_catalog_costs_only_a_whole_transfer),
-       T3(the_files_of_a_former_sender_are_kept_and_reported),
-       T3(only_the_files_of_one_former_sender_are_kept),
-       T3(a_sender_that_no_longer_has_the_files_is_not_reported_again),
-       T3(what_other_senders_have_left_can_be_discarded_alone),
-       T3(a_chunk_of_another_file_than_the_receiver_expects_is_refused),
-       T3(a_stream_that_ends_early_makes_no_store),
-       T(a_list_with_a_name_that_leaves_the_directory_is_refused),
-       T(a_file_with_gaps_has_holes_there_and_is_not_taken_for_the_senders),
-       T(of_two_copies_with_gaps_the_fuller_one_is_kept),
-       T(gaps_that_overlap_or_lie_outside_the_needed_files_are_refused),
-       T(the_list_may_be_longer_than_any_frame))
+T_MAIN()

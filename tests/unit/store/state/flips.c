@@ -215,8 +215,4 @@ TEST(a_flip_in_the_manifest_is_damage_or_a_torn_record)
     close(c.fd);
 }
 
-T_MAIN(T(a_flip_in_a_tables_tail_is_damage_or_harmless_at_opening),
-       T(a_flip_in_a_tables_tail_is_damage_or_harmless_to_the_scrub),
-       T(a_flip_in_a_tables_tail_is_damage_or_harmless_to_the_collector),
-       T(a_flip_around_a_blob_is_damage_or_harmless),
-       T(a_flip_in_the_manifest_is_damage_or_a_torn_record))
+T_MAIN()

@@ -160,8 +160,4 @@ TEST(the_filters_and_indexes_of_a_table_count_while_it_is_open)
     assert_int_equal(rocks_open_metadata_bytes(), 0);
 }
 
-T_MAIN(T(a_get_does_not_read_its_tables_filter_again),
-       T(a_small_store_uses_the_filters_of_its_last_level),
-       T(a_large_store_does_without_the_filters_of_its_last_level),
-       T(stores_share_half_of_the_descriptors),
-       T(the_filters_and_indexes_of_a_table_count_while_it_is_open))
+T_MAIN()

@@ -186,8 +186,4 @@ TEST(a_try_misses_after_many_short_runs_of_deleted_keys)
     check_scans(20, ROCKS_TRY_DELETED_MAX / 10, STORE_MISS);
 }
 
-T_MAIN(T(a_try_passes_a_few_deleted_keys), T(a_try_misses_in_a_long_run_of_deleted_keys),
-       T(a_try_misses_after_many_short_runs_of_deleted_keys),
-       T(a_try_misses_a_value_whose_file_is_not_open_and_harms_no_later_read),
-       T(a_try_finds_what_the_page_cache_has), T(a_try_finds_what_was_just_written),
-       T(a_try_gives_the_right_value_or_none_while_another_thread_opens_files))
+T_MAIN()

@@ -158,8 +158,4 @@ TEST(a_probe_reads_a_table)
     store_maker_destroy(m);
 }
 
-T_MAIN(T(a_bad_sector_in_a_table_is_damage_as_long_as_it_lasts), T(a_lack_of_memory_is_no_damage),
-       T(the_name_of_the_directory_changes_no_code),
-       T(an_opening_that_fails_by_read_errors_loses_nothing),
-       T(a_read_of_a_table_is_watched_while_it_waits), T(a_probe_reads_a_table),
-       T(a_compaction_that_meets_a_bad_sector_has_met_damage))
+T_MAIN()

@@ -209,11 +209,4 @@ TEST(the_estimated_size_follows_small_and_large_changes)
     s->ops->close(s);
 }
 
-T_MAIN(T(a_few_scattered_removals_rewrite_no_table_of_data),
-       T(removing_all_bit_by_bit_writes_a_small_multiple_of_what_it_frees),
-       T(large_rows_among_many_tiny_ones_give_their_space_back),
-       T(on_a_nearly_full_disk_a_few_removals_give_their_space_back),
-       T(small_flushes_do_not_rewrite_the_next_level),
-       T(merged_flushes_keep_deletions_the_newest_values_and_what_a_view_shows),
-       T(deleted_keys_that_free_little_go_once_scans_keep_passing_them),
-       T(the_estimated_size_follows_small_and_large_changes))
+T_MAIN()

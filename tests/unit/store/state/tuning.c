@@ -160,14 +160,4 @@ TEST(a_store_says_that_it_is_behind_a_whole_memtable_before_a_write_would_wait)
     rocksdb_env_destroy(env);
 }
 
-T_MAIN(T(small_stores_all_have_the_settings_of_an_empty_one),
-       T(no_setting_shrinks_as_a_store_grows_and_a_flush_fits_one_memtable_and_one_file),
-       T(the_cache_holds_the_filters_and_indexes_however_little_data_there_is),
-       T(cache_and_full_memtables_of_three_stores_stay_under_two_gigabytes),
-       T(all_tables_of_ten_terabytes_stay_open_with_the_descriptors_of_the_systemd_unit),
-       T(any_number_of_stores_leave_a_third_of_the_descriptors_to_others),
-       T(a_small_store_keeps_its_files_open_beside_huge_ones),
-       T(a_large_disk_that_the_stores_fill_keeps_one_percent_free),
-       T(a_store_that_has_grown_writes_larger_files_without_being_opened_again),
-       T(the_cache_has_the_size_that_is_set),
-       T(a_store_says_that_it_is_behind_a_whole_memtable_before_a_write_would_wait))
+T_MAIN()

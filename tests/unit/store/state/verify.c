@@ -156,8 +156,4 @@ TEST(a_table_that_is_lost_during_a_pass_is_an_error)
     s->ops->close(s);
 }
 
-T_MAIN(T(a_pass_lists_the_tables_only_at_its_beginning),
-       T(a_table_that_a_compaction_replaces_during_a_pass_is_no_error),
-       T(a_table_that_is_lost_during_a_pass_is_an_error),
-       T(each_table_is_verified_once_in_bounded_steps),
-       T(damage_is_found_though_the_cache_still_has_the_good_block))
+T_MAIN()

@@ -317,17 +317,4 @@ TEST(a_full_disk_takes_the_archive_and_the_log_goes_on)
     log_finish(&l);
 }
 
-T_MAIN(T(entries_that_a_member_needs_can_be_read_long_after_their_flush),
-       T(segments_that_nobody_needs_are_recycled_as_without_an_archive),
-       T(the_archive_goes_when_the_member_has_caught_up),
-       T(the_archive_and_its_toc_stay_within_the_limit), T(the_archive_outlives_restarts),
-       T(a_start_reads_no_archived_segment_and_damage_there_is_not_the_logs),
-       T(a_flipped_bit_is_never_read_as_an_entry), T(a_damaged_toc_costs_only_the_archive),
-       T(archived_files_may_be_removed_while_the_log_runs),
-       T(an_archive_that_does_not_end_where_the_log_begins_is_not_used),
-       T(truncated_entries_are_not_read), T(entries_that_were_logged_again_are_read_once),
-       T(entries_before_a_snapshot_of_another_history_are_not_read),
-       T(a_query_backs_up_over_terms_that_the_member_cannot_have),
-       T(an_archived_segment_is_not_recycled_while_it_is_read),
-       T(a_segment_in_use_is_not_recycled_while_it_is_read),
-       T(a_full_disk_takes_the_archive_and_the_log_goes_on))
+T_MAIN()

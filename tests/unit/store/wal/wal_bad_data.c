@@ -212,13 +212,4 @@ TEST(a_segment_with_an_unreadable_block_is_not_used_again)
     log_finish(&l);
 }
 
-T_MAIN(T(bad_data_up_to_the_start_only_shortens_the_old_entries),
-       T(bad_data_after_the_start_is_damage_and_is_not_returned),
-       T(bad_data_that_is_not_needed_hides_none_that_is),
-       T(bad_data_of_a_truncated_entry_does_no_harm),
-       T(nor_does_that_of_an_entry_that_was_logged_again),
-       T(only_the_entry_with_bad_data_cannot_be_read_back),
-       T(bad_data_in_the_first_batch_of_a_segment_is_no_torn_tail),
-       T(an_unreadable_block_of_data_fails_the_start_only_if_it_is_needed),
-       T(an_unreadable_block_of_the_last_batch_is_no_torn_tail),
-       T(a_segment_with_an_unreadable_block_is_not_used_again))
+T_MAIN()

@@ -468,28 +468,4 @@ TEST(a_start_frees_the_side_files_that_no_entry_refers_to)
     log_finish(&l);
 }
 
-T_MAIN(T(the_pages_of_an_entry_are_where_its_placement_says),
-       T(pages_in_a_side_file_are_not_written_to_the_segment),
-       T(nothing_of_format_3_is_written_while_side_files_are_off),
-       T(format_3_begins_with_a_new_segment_where_an_older_program_sees_it),
-       T(a_segment_of_format_2_gets_no_side_data_if_no_other_is_ready),
-       T(the_first_batch_of_a_segment_is_written_whole),
-       T(entries_are_written_whole_until_a_side_file_is_ready),
-       T(a_batch_writes_to_four_side_files_at_most_each_of_one_group),
-       T(joined_entries_are_written_whole), T(a_batch_with_its_pages_fits_into_a_segment),
-       T(a_batch_is_done_only_when_all_its_files_are_synced),
-       T(a_failed_write_or_sync_of_a_side_file_is_final_and_places_nothing),
-       T(a_side_file_has_a_durable_name_before_it_is_used),
-       T(a_truncated_entry_keeps_its_place_and_its_successor_gets_another),
-       T(a_side_file_ends_at_its_size_and_is_not_continued_after_a_restart),
-       T(reserved_room_is_counted_and_given_back_after_ten_idle_seconds),
-       T(switching_off_gives_the_room_back_once_the_batch_has_ended),
-       T(a_start_gives_back_the_room_that_a_crash_has_left_reserved),
-       T(no_room_is_reserved_that_would_make_the_disk_short),
-       T(a_log_that_finds_the_disk_full_gives_the_reserved_room_back),
-       T(side_files_count_as_bytes_of_the_log_that_their_group_pins),
-       T(a_side_file_stays_while_an_entry_needs_it), T(a_side_file_stays_while_it_is_open),
-       T(a_start_that_is_only_queued_frees_no_side_file),
-       T(a_side_file_goes_one_batch_after_a_start_truncation_reset_or_suspect_mark_has_freed_it),
-       T(an_idle_log_writes_one_more_batch_to_free_a_side_file),
-       T(a_start_frees_the_side_files_that_no_entry_refers_to))
+T_MAIN()

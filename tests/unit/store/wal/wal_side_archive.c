@@ -216,13 +216,4 @@ TEST(spans_and_the_bytes_since_a_segment_count_pages)
     log_finish(&l);
 }
 
-T_MAIN(T(a_side_file_that_a_member_needs_is_archived_and_read_back),
-       T(an_archived_side_file_is_read_back_after_a_restart_also_from_an_archived_segment),
-       T(an_archived_side_file_goes_when_nobody_needs_its_entries),
-       T(the_oldest_side_file_goes_when_the_archive_is_over_its_limit),
-       T(entries_whose_side_file_is_gone_are_not_found_also_after_restarts),
-       T(removing_an_archived_side_file_by_hand_loses_only_its_entries),
-       T(bad_pages_are_never_read_back), T(a_read_goes_on_in_a_side_file_that_is_removed_meanwhile),
-       T(an_archived_side_file_is_free_space_only_without_another_link),
-       T(a_full_log_takes_the_space_of_archived_side_files_at_once),
-       T(spans_and_the_bytes_since_a_segment_count_pages))
+T_MAIN()

@@ -255,17 +255,4 @@ TEST(ranges_that_do_not_fit_their_entry_are_bad_data)
     buf_unref(e.data);
 }
 
-T_MAIN(T(short_or_wrong_side_data_makes_all_of_the_last_batch_a_torn_tail),
-       T(an_absent_side_file_of_the_last_batch_is_damage_and_no_torn_tail),
-       T(a_last_batch_whose_side_file_cannot_be_read_fails_the_start),
-       T(the_last_batch_is_written_again_with_its_pages),
-       T(a_record_with_bad_pages_is_written_again_as_it_is_and_is_never_a_torn_tail),
-       T(a_log_whose_last_batch_decays_has_the_side_files_that_it_freed),
-       T(a_last_batch_that_frees_its_own_side_file_keeps_it),
-       T(bad_or_absent_pages_of_a_needed_entry_damage_only_its_group),
-       T(unreadable_pages_of_a_needed_entry_fail_the_start),
-       T(bad_absent_or_unreadable_pages_of_a_flushed_entry_only_shorten_the_old_entries),
-       T(bad_pages_of_a_truncated_entry_do_no_harm),
-       T(a_suspect_mark_ends_the_damage_of_an_absent_side_file),
-       T(opening_a_damaged_log_removes_no_side_file),
-       T(ranges_that_do_not_fit_their_entry_are_bad_data))
+T_MAIN()

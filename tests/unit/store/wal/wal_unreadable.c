@@ -255,13 +255,4 @@ TEST(a_log_goes_on_after_a_skip_whether_the_error_lasts_or_passes)
     }
 }
 
-T_MAIN(T(flushed_entries_are_skipped_and_later_ones_are_found), T(a_needed_entry_is_not_skipped),
-       T(a_vote_is_skipped_if_a_later_batch_repeats_it),
-       T(a_vote_that_nothing_repeats_is_not_skipped),
-       T(an_entry_before_the_gap_may_have_been_replaced_in_it),
-       T(the_end_of_the_log_is_never_skipped), T(nothing_is_read_back_from_before_a_gap),
-       T(salvage_keeps_the_entries_before_a_missing_one),
-       T(salvage_keeps_the_entries_after_a_gap_that_their_group_does_not_need),
-       T(salvage_takes_an_unreadable_end_for_damage),
-       T(with_any_block_unreadable_the_log_is_exact_or_refused),
-       T(a_log_goes_on_after_a_skip_whether_the_error_lasts_or_passes))
+T_MAIN()

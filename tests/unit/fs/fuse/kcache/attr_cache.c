@@ -319,24 +319,4 @@ TEST(the_eighth_lookup_settles_a_name_only_during_a_walk)
     }
 }
 
-T_MAIN(T(even_a_walk_gets_no_timeout_from_the_lookup_that_creates_an_inode),
-       T(the_eighth_lookup_settles_a_name_only_during_a_walk),
-       T(a_new_inode_gets_timeouts_from_the_first_getattr_until_it_changes),
-       T(a_recall_does_not_wait_for_an_inode_that_the_kernel_is_creating),
-       T(a_recall_does_not_wait_for_an_inode_that_the_kernel_has_forgotten),
-       T(a_name_waits_for_three_replies_even_after_an_early_timeout),
-       T(an_early_timeout_that_is_applied_late_is_still_invalidated),
-       T(a_fast_walk_does_not_evict_the_entry_of_a_file_with_pages),
-       T(lookups_alone_earn_no_timeout),
-       T(attributes_get_a_timeout_once_they_were_repeated_twice_since_the_last_change),
-       T(the_timeout_ends_before_the_lease_does),
-       T(a_change_invalidates_the_inode_if_the_kernel_has_it_cached),
-       T(a_directory_gets_a_timeout_at_once_after_a_change_that_left_its_stamp),
-       T(a_directory_created_here_gets_a_timeout_at_once_and_is_settled_later),
-       T(a_directory_that_has_changed_since_its_creation_gets_no_timeout_at_once),
-       T(a_recall_reaches_the_cache_before_the_kernel),
-       T(an_inode_that_the_kernel_does_not_have_yet_is_invalidated_again),
-       T(an_inode_that_the_kernel_never_gets_does_not_block_a_recall),
-       T(a_delayed_reply_is_invalidated), T(losing_a_groups_promises_invalidates_every_inode),
-       T(after_a_suspend_the_next_reply_invalidates_everything),
-       T(after_a_suspend_the_next_lease_invalidates_everything))
+T_MAIN()

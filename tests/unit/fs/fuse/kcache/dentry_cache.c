@@ -165,11 +165,4 @@ TEST(the_number_of_names_in_use_is_bounded)
     fake_end(k);
 }
 
-T_MAIN(T(a_change_of_a_name_waits_until_its_timeout_is_over),
-       T(the_timeout_ends_before_the_lease_does), T(programs_that_move_many_directories_wait_once),
-       T(a_recall_of_a_name_its_directory_or_its_shard_waits),
-       T(the_end_of_a_groups_promises_waits_for_all_names),
-       T(a_change_waits_for_a_reply_that_is_written_late),
-       T(a_directory_has_moved_if_the_kernel_had_another_name_of_it_cached_then),
-       T(a_directory_has_still_moved_after_its_new_name_got_a_timeout),
-       T(the_number_of_names_in_use_is_bounded))
+T_MAIN()

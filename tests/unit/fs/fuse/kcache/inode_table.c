@@ -120,9 +120,4 @@ TEST(a_change_right_after_the_volume_was_asked_prevents_the_timeout)
     }
 }
 
-T_MAIN(T(the_number_of_entries_is_bounded),
-       T(attributes_that_the_kernel_uses_are_invalidated_however_many_inodes_follow),
-       T(a_name_that_the_kernel_uses_is_waited_for_however_many_inodes_follow),
-       T(open_files_exceed_the_bound_until_they_are_closed),
-       T(a_stat_of_many_files_does_not_cost_the_pages_of_others),
-       T(a_change_right_after_the_volume_was_asked_prevents_the_timeout))
+T_MAIN()

@@ -253,18 +253,4 @@ TEST(a_stat_that_shows_another_mounts_append_drops_only_padded_pages)
     kernel_end(&w);
 }
 
-T_MAIN(T(this_mounts_writes_leave_the_pages),
-       T(another_mounts_write_is_invalidated_once_with_the_new_size),
-       T(a_later_write_of_this_mount_does_not_hide_another_mounts),
-       T(taking_a_lock_finds_another_mounts_write),
-       T(a_write_races_with_other_threads_reads_of_its_range_since_the_last_write),
-       T(a_change_from_before_the_open_is_not_invalidated),
-       T(a_second_open_does_not_hide_a_change_from_the_first),
-       T(a_smaller_size_is_left_to_the_reply_which_gets_a_new_mtime),
-       T(only_a_file_that_shrank_elsewhere_and_is_written_here_bypasses_the_page_cache),
-       T(a_rollback_makes_the_pages_stale), T(an_append_drops_nothing_unless_the_end_was_read),
-       T(an_append_drops_the_padded_page_once_before_its_reply),
-       T(an_append_drops_a_page_that_is_still_being_read),
-       T(a_page_that_an_append_could_not_drop_stays_stale),
-       T(a_direct_overwrite_makes_cached_pages_stale_but_not_the_size),
-       T(a_stat_that_shows_another_mounts_append_drops_only_padded_pages))
+T_MAIN()

@@ -255,19 +255,4 @@ TEST(replies_before_a_masked_one_earn_no_timeout)
     end();
 }
 
-T_MAIN(T(an_untested_kernel_gets_the_true_mtime), T(a_read_gets_the_old_mtime),
-       T(a_stat_gets_the_true_mtime_after_an_invalidation),
-       T(a_reply_that_is_newer_than_the_pages_is_not_masked),
-       T(nothing_is_masked_during_or_after_a_direct_overwrite),
-       T(nothing_is_masked_after_a_loss_even_if_the_pages_are_new),
-       T(nothing_is_masked_beside_an_alias), T(no_reply_is_discarded_without_a_lease),
-       T(no_reply_is_discarded_once_the_mode_has_changed),
-       T(no_reply_is_discarded_if_the_owner_changed_during_the_open),
-       T(no_reply_is_discarded_if_the_file_grew_during_the_open),
-       T(no_reply_is_discarded_until_a_writer_has_raised_the_size),
-       T(a_hole_in_the_last_page_drops_the_pages),
-       T(each_write_allows_four_replies_for_each_fetched_page),
-       T(two_seconds_after_a_write_only_one_reply_is_allowed_for_four_pages),
-       T(a_mask_ends_early_only_once_a_minute), T(the_reply_after_an_early_end_has_a_timeout),
-       T(it_has_none_if_the_kernel_may_have_an_old_mode),
-       T(replies_before_a_masked_one_earn_no_timeout))
+T_MAIN()

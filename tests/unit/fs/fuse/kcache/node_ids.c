@@ -330,23 +330,4 @@ TEST(the_names_of_a_file_are_those_that_the_kernel_has)
     node_ids_destroy(n);
 }
 
-T_MAIN(T(a_moved_directory_keeps_its_node_if_the_kernel_takes_the_offer),
-       T(a_call_that_is_tried_again_gets_an_alias_which_stays),
-       T(a_call_that_is_not_known_to_be_tried_again_gets_an_alias_at_once),
-       T(the_alias_for_a_rename_gives_way_to_the_old_node),
-       T(a_directory_that_this_mount_moves_needs_no_alias),
-       T(a_directory_that_the_kernel_has_forgotten_needs_no_alias),
-       T(a_directory_that_the_kernel_takes_for_removed_gets_an_alias),
-       T(a_node_is_not_offered_below_itself),
-       T(a_node_is_not_offered_while_an_answer_with_its_old_place_may_be_on_its_way),
-       T(an_answer_that_changed_nothing_may_be_on_its_way_too),
-       T(a_node_is_offered_once_all_threads_have_gone_on),
-       T(a_call_gets_one_offer_though_the_name_had_another_directory),
-       T(the_alias_that_displaces_another_directory_stays_if_the_kernel_takes_it),
-       T(a_rename_that_crosses_a_revalidation_leaves_both_directories_in_doubt),
-       T(a_removal_that_crosses_a_revalidation_ends_the_directory_that_it_looked_up),
-       T(an_offer_that_was_taken_says_nothing_of_a_later_one),
-       T(a_lookup_that_may_be_older_than_a_move_does_not_show_that_the_directory_is_back),
-       T(a_later_lookup_shows_that_the_directory_is_back),
-       T(each_alias_drops_references_to_its_inode),
-       T(the_names_of_a_file_are_those_that_the_kernel_has))
+T_MAIN()

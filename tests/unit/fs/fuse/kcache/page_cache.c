@@ -144,11 +144,4 @@ TEST(after_three_recalled_leases_a_huge_file_gets_none_for_ten_seconds)
     fake_end(k);
 }
 
-T_MAIN(T(pages_are_kept_as_long_as_the_data_has_the_same_version),
-       T(no_pages_are_kept_without_valid_attributes),
-       T(a_change_by_this_mount_makes_the_next_open_drop_the_pages),
-       T(a_recall_that_leaves_the_data_version_leaves_the_pages),
-       T(an_open_does_not_rely_on_another_whose_reply_is_in_flight),
-       T(pages_of_a_large_file_are_kept_while_no_block_changes),
-       T(pages_of_a_huge_file_are_kept_between_its_changes),
-       T(after_three_recalled_leases_a_huge_file_gets_none_for_ten_seconds))
+T_MAIN()

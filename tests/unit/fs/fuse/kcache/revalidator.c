@@ -119,8 +119,4 @@ TEST(a_closed_file_is_not_watched)
     kernel_end(&w);
 }
 
-T_MAIN(T(a_change_by_another_mount_is_invalidated_once_in_the_second_round),
-       T(a_change_by_this_mount_is_not),
-       T(a_file_that_keeps_shrinking_is_left_to_the_replies_to_getattr),
-       T(an_invalidation_that_failed_is_repeated), T(files_that_have_not_changed_cost_no_request),
-       T(without_promises_one_request_reads_many_files), T(a_closed_file_is_not_watched))
+T_MAIN()

@@ -389,7 +389,7 @@ static int tear_down(void **state UNUSED)
 
 /* --- what holds --- */
 
-TEST(the_kernel_keeps_no_written_data_back)
+TEST_WITH(the_kernel_keeps_no_written_data_back, set_up, tear_down)
 {
     const struct fuse_init_out out = greeting;
     assert_int_equal(out.flags & FUSE_WRITEBACK_CACHE, 0);
@@ -400,7 +400,7 @@ TEST(the_kernel_keeps_no_written_data_back)
 }
 
 /* The kernel would fail each permission check with any other error. */
-TEST(on_a_node_of_an_older_release_no_file_has_an_acl)
+TEST_WITH(on_a_node_of_an_older_release_no_file_has_an_acl, set_up, tear_down)
 {
     const struct {
         struct fuse_getxattr_in in;
@@ -413,7 +413,7 @@ TEST(on_a_node_of_an_older_release_no_file_has_an_acl)
     assert_int_equal(hear(tell(FUSE_GETXATTR, &other, sizeof(other))), EOPNOTSUPP);
 }
 
-TEST(one_node_is_asked_for_all)
+TEST_WITH(one_node_is_asked_for_all, set_up, tear_down)
 {
     uint32_t node = asked_now();
     for (unsigned i = 0; i < 10; i++)
@@ -421,7 +421,7 @@ TEST(one_node_is_asked_for_all)
     assert_int_equal(cluster.done[node][FUSE_MKDIR], 10);
 }
 
-TEST(what_changes_something_is_not_sent_to_a_second_node)
+TEST_WITH(what_changes_something_is_not_sent_to_a_second_node, set_up, tear_down)
 {
     set_all(BREAKS);
     assert_int_equal(ask(FUSE_MKDIR), EIO);
@@ -441,14 +441,14 @@ static void expect_repeat(unsigned opcode)
     assert_int_equal(hear(unique), 0);
 }
 
-TEST(a_request_that_releases_locks_is_repeated)
+TEST_WITH(a_request_that_releases_locks_is_repeated, set_up, tear_down)
 {
     expect_repeat(FUSE_SETLK);
     expect_repeat(FUSE_SETLKW);
     expect_repeat(FUSE_RELEASE);
 }
 
-TEST(an_abandoned_read_keeps_the_generation)
+TEST_WITH(an_abandoned_read_keeps_the_generation, set_up, tear_down)
 {
     expect_repeat(FUSE_READLINK);
     pthread_mutex_lock(&cluster.lock);
@@ -457,13 +457,13 @@ TEST(an_abandoned_read_keeps_the_generation)
     assert_int_equal(generation, 0);
 }
 
-TEST(a_refusal_of_the_current_generation_is_an_error)
+TEST_WITH(a_refusal_of_the_current_generation_is_an_error, set_up, tear_down)
 {
     set_all(FENCES);
     assert_int_equal(ask(FUSE_MKDIR), EIO);
 }
 
-TEST(what_only_looks_is_asked_of_another_node)
+TEST_WITH(what_only_looks_is_asked_of_another_node, set_up, tear_down)
 {
     uint32_t node = asked_now();
     set(node, DOWN);
@@ -471,7 +471,7 @@ TEST(what_only_looks_is_asked_of_another_node)
     assert_int_not_equal(asked_now(), node);
 }
 
-TEST(what_was_not_sent_goes_to_another_node_whatever_it_is)
+TEST_WITH(what_was_not_sent_goes_to_another_node_whatever_it_is, set_up, tear_down)
 {
     set(asked_now(), DOWN);
     assert_int_equal(ask(FUSE_MKDIR), 0);
@@ -480,7 +480,7 @@ TEST(what_was_not_sent_goes_to_another_node_whatever_it_is)
     assert_int_equal(done(FUSE_MKDIR), 2);
 }
 
-TEST(while_no_node_works_requests_wait)
+TEST_WITH(while_no_node_works_requests_wait, set_up, tear_down)
 {
     const uint8_t in[64] = {0};
     struct pollfd p = {.fd = kernel, .events = POLLIN};
@@ -491,7 +491,7 @@ TEST(while_no_node_works_requests_wait)
     assert_int_equal(hear(unique), 0);
 }
 
-TEST(a_node_that_hangs_is_left_for_one_that_works)
+TEST_WITH(a_node_that_hangs_is_left_for_one_that_works, set_up, tear_down)
 {
     uint32_t node = asked_now();
     assert_int_equal(hear(tell(FUSE_MKDIR, &node, sizeof(node))), 0); /* binds the mount */
@@ -503,7 +503,7 @@ TEST(a_node_that_hangs_is_left_for_one_that_works)
     assert_int_not_equal(asked_now(), node);
 }
 
-TEST(a_node_that_hangs_is_kept_while_no_other_works)
+TEST_WITH(a_node_that_hangs_is_kept_while_no_other_works, set_up, tear_down)
 {
     uint32_t node = asked_now();
     set_all(SILENT);
@@ -516,7 +516,7 @@ TEST(a_node_that_hangs_is_kept_while_no_other_works)
     assert_int_equal(asked_now(), node);
 }
 
-TEST(a_node_that_was_silent_for_lack_of_a_quorum_is_kept)
+TEST_WITH(a_node_that_was_silent_for_lack_of_a_quorum_is_kept, set_up, tear_down)
 {
     uint32_t node = asked_now();
     set_all(RECOVERS);
@@ -526,14 +526,14 @@ TEST(a_node_that_was_silent_for_lack_of_a_quorum_is_kept)
     assert_int_equal(asked_now(), node);
 }
 
-TEST(a_revoked_certificate_gives_an_error_and_no_wait)
+TEST_WITH(a_revoked_certificate_gives_an_error_and_no_wait, set_up, tear_down)
 {
     set_all(REFUSES);
     assert_int_equal(ask(FUSE_LOOKUP), EACCES);
     assert_int_equal(ask(FUSE_MKDIR), EACCES);
 }
 
-TEST(a_signal_ends_the_wait_for_a_lock)
+TEST_WITH(a_signal_ends_the_wait_for_a_lock, set_up, tear_down)
 {
     const uint8_t in[sizeof(struct fuse_lk_in)] = {0};
     uint64_t lock = tell(FUSE_SETLKW, in, sizeof(in));
@@ -543,7 +543,7 @@ TEST(a_signal_ends_the_wait_for_a_lock)
     assert_int_equal(hear(lock), EINTR);
 }
 
-TEST(a_signal_does_not_end_an_unlock)
+TEST_WITH(a_signal_does_not_end_an_unlock, set_up, tear_down)
 {
     const struct fuse_lk_in in = {.lk.type = F_UNLCK, .lk_flags = FUSE_LK_FLOCK};
     struct pollfd p = {.fd = kernel, .events = POLLIN};
@@ -556,13 +556,13 @@ TEST(a_signal_does_not_end_an_unlock)
     assert_int_equal(hear(signal.unique), 0);
 }
 
-TEST(an_interrupt_that_overtakes_its_request_is_to_come_again)
+TEST_WITH(an_interrupt_that_overtakes_its_request_is_to_come_again, set_up, tear_down)
 {
     const struct fuse_interrupt_in early = {last_unique + 100};
     assert_int_equal(hear(tell(FUSE_INTERRUPT, &early, sizeof(early))), EAGAIN);
 }
 
-TEST(many_inodes_are_forgotten_in_few_messages)
+TEST_WITH(many_inodes_are_forgotten_in_few_messages, set_up, tear_down)
 {
     const struct fuse_forget_in once = {1};
     for (unsigned i = 0; i < 1000; i++)
@@ -571,7 +571,7 @@ TEST(many_inodes_are_forgotten_in_few_messages)
     assert_in_range(done(FUSE_BATCH_FORGET), 1, 20);
 }
 
-TEST(the_node_hears_of_the_end_and_nobody_waits_for_a_lock_then)
+TEST_WITH(the_node_hears_of_the_end_and_nobody_waits_for_a_lock_then, set_up, tear_down)
 {
     const uint8_t in[sizeof(struct fuse_lk_in)] = {0};
     (void)tell(FUSE_SETLKW, in, sizeof(in));
@@ -581,14 +581,14 @@ TEST(the_node_hears_of_the_end_and_nobody_waits_for_a_lock_then)
     assert_int_equal(set_up(NULL), 0);
 }
 
-TEST(a_read_fits_an_answer_whatever_the_size_of_pages)
+TEST_WITH(a_read_fits_an_answer_whatever_the_size_of_pages, set_up, tear_down)
 {
     assert_int_equal(greeting.max_pages * getpagesize(), GUEST_IO_MAX);
     for (size_t page = KIB(4); page <= KIB(64); page *= 4)
         assert_int_equal(kernel_pages_max(page) * page, GUEST_IO_MAX);
 }
 
-TEST(a_drained_node_is_left_with_the_open_files)
+TEST_WITH(a_drained_node_is_left_with_the_open_files, set_up, tear_down)
 {
     uint32_t node = asked_now();
     set(node, DRAINED);
@@ -597,7 +597,7 @@ TEST(a_drained_node_is_left_with_the_open_files)
     assert_int_equal(done(OWN(GUEST_LEAVE)), 1);
 }
 
-TEST(but_not_for_a_node_of_an_older_release)
+TEST_WITH(but_not_for_a_node_of_an_older_release, set_up, tear_down)
 {
     uint32_t node = asked_now();
     set_all(OLDER);
@@ -608,7 +608,7 @@ TEST(but_not_for_a_node_of_an_older_release)
     assert_int_equal(done(OWN(GUEST_LEAVE)), 0);
 }
 
-TEST(the_files_of_a_node_that_ends_wait_for_the_next_one)
+TEST_WITH(the_files_of_a_node_that_ends_wait_for_the_next_one, set_up, tear_down)
 {
     uint32_t node = asked_now();
     set_all(DOWN);
@@ -619,8 +619,7 @@ TEST(the_files_of_a_node_that_ends_wait_for_the_next_one)
     assert_int_equal(done(OWN(GUEST_REOPEN)), 1);
 }
 
-#define MOUNTED(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-TEST(a_directory_that_is_not_there_is_named)
+TEST_WITH(a_directory_that_is_not_there_is_named, set_up, tear_down)
 {
     struct errmsg msg;
     set_all(LACKS);
@@ -673,27 +672,4 @@ TEST(requests_after_a_restart_have_the_next_generation)
     assert_int_equal(cluster.generation, 6);
 }
 
-T_MAIN(MOUNTED(the_kernel_keeps_no_written_data_back), MOUNTED(one_node_is_asked_for_all),
-       MOUNTED(on_a_node_of_an_older_release_no_file_has_an_acl),
-       MOUNTED(a_read_fits_an_answer_whatever_the_size_of_pages),
-       MOUNTED(a_drained_node_is_left_with_the_open_files),
-       MOUNTED(but_not_for_a_node_of_an_older_release),
-       MOUNTED(the_files_of_a_node_that_ends_wait_for_the_next_one),
-       MOUNTED(what_changes_something_is_not_sent_to_a_second_node),
-       MOUNTED(a_request_that_releases_locks_is_repeated),
-       MOUNTED(an_abandoned_read_keeps_the_generation),
-       MOUNTED(a_refusal_of_the_current_generation_is_an_error),
-       MOUNTED(what_only_looks_is_asked_of_another_node),
-       MOUNTED(what_was_not_sent_goes_to_another_node_whatever_it_is),
-       MOUNTED(while_no_node_works_requests_wait),
-       MOUNTED(a_node_that_hangs_is_left_for_one_that_works),
-       MOUNTED(a_node_that_hangs_is_kept_while_no_other_works),
-       MOUNTED(a_node_that_was_silent_for_lack_of_a_quorum_is_kept),
-       MOUNTED(a_revoked_certificate_gives_an_error_and_no_wait),
-       MOUNTED(a_signal_ends_the_wait_for_a_lock), MOUNTED(a_signal_does_not_end_an_unlock),
-       MOUNTED(an_interrupt_that_overtakes_its_request_is_to_come_again),
-       MOUNTED(many_inodes_are_forgotten_in_few_messages),
-       MOUNTED(the_node_hears_of_the_end_and_nobody_waits_for_a_lock_then),
-       T(a_restart_during_an_outage_keeps_the_node), T(a_restart_leaves_a_node_that_hangs),
-       T(requests_after_a_restart_have_the_next_generation),
-       MOUNTED(a_directory_that_is_not_there_is_named))
+T_MAIN()

@@ -72,7 +72,4 @@ TEST(the_table_stays_bounded_if_the_kernel_evicts_what_it_is_offered)
     snapdir_nodes_destroy(t);
 }
 
-T_MAIN(T(a_node_is_one_inode_of_one_snapshot_below_one_snapdir),
-       T(it_ends_with_its_last_lookup_and_its_id_is_not_used_again),
-       T(no_id_of_a_live_or_synthetic_inode_is_taken_for_one),
-       T(the_table_stays_bounded_if_the_kernel_evicts_what_it_is_offered))
+T_MAIN()

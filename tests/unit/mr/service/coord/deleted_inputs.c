@@ -338,18 +338,4 @@ TEST(an_earlier_result_stays_even_if_only_the_failed_item_is_missing)
     rig_end(&b.g);
 }
 
-T_MAIN(T(results_keep_their_places_through_several_resumes_and_status_counts_them),
-       T(all_inputs_may_be_deleted_with_their_directory),
-       T(without_any_input_unfinished_items_fail_the_resume_until_it_is_back),
-       T(skip_bad_lets_it_end_without_them_and_they_can_still_come_back),
-       T(the_failed_item_may_be_deleted_with_all_finished_ones),
-       T(a_failed_batch_counts_no_skipped_item_as_done),
-       T(the_finished_items_of_a_failed_task_are_kept),
-       T(a_file_is_deleted_only_if_the_listing_has_it_under_no_name),
-       T(a_new_item_wins_the_name_and_the_other_files_stay),
-       T(two_present_items_still_clash_and_of_two_deleted_ones_the_newer_wins),
-       T(an_edited_file_stays), T(an_edited_part_fails_the_resume_until_the_input_is_restored),
-       T(the_lines_of_a_deleted_list_are_dropped),
-       T(at_level_9_it_is_refused_only_if_results_would_be_lost),
-       T(a_plan_may_be_interrupted_at_any_write),
-       T(an_earlier_result_stays_even_if_only_the_failed_item_is_missing))
+T_MAIN()

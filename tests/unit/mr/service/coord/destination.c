@@ -377,19 +377,4 @@ TEST(only_the_exact_name_of_a_part_passes_for_one)
     rig_end(&g);
 }
 
-T_MAIN(T(a_result_appears_at_its_destination_and_in_out),
-       T(an_existing_destination_is_refused_before_anything_is_moved),
-       T(a_job_that_reads_its_own_earlier_run_is_refused_before_anything_is_moved),
-       T(a_job_may_read_the_output_that_it_replaces),
-       T(an_earlier_result_is_replaced_and_kept_for_those_who_read_it),
-       T(only_results_are_replaced), T(a_result_goes_only_where_its_user_may_write),
-       T(a_result_that_only_its_owner_may_move_is_refused_before_the_work),
-       T(a_destination_that_was_taken_meanwhile_costs_no_result),
-       T(a_directory_that_a_user_has_made_is_not_taken_for_the_result),
-       T(the_result_of_a_private_job_is_private),
-       T(a_coordinator_that_stands_still_at_any_step_is_taken_over),
-       T(what_a_coordinator_does_late_brings_no_earlier_result_back),
-       T(a_copy_under_a_quota_arrives_once_wherever_a_coordinator_stands_still),
-       T(a_private_result_arrives_once_wherever_a_coordinator_stands_still),
-       T(a_result_that_is_moved_away_at_once_is_not_delivered_again),
-       T(only_the_exact_name_of_a_part_passes_for_one))
+T_MAIN()

@@ -598,32 +598,4 @@ TEST(two_jobs_that_would_read_each_others_results_are_refused)
     rig_end(&g);
 }
 
-T_MAIN(
-
-    T(the_result_follows_files_that_come_change_and_go),
-    T(a_moved_column_is_found_in_the_file_that_replaces_the_first),
-    T(wait_ends_when_the_first_result_is_there), T(a_result_at_rest_wants_no_heartbeats),
-    T(the_first_result_has_all_that_was_written_before_its_start_too),
-    T(one_changed_file_costs_one_map_task), T(an_update_of_one_key_rewrites_one_part),
-    T(map_output_that_was_removed_is_not_counted_as_out_of_date),
-    T(an_update_that_changes_no_result_runs_no_reduce),
-    T(the_result_before_stays_until_the_next_update), T(updates_are_published_at_the_destination),
-    T(a_result_follows_that_of_another_job), T(maps_without_reduces_keep_their_own_outputs),
-    T(files_in_mr_out_follow_those_that_they_are_made_of),
-    T(a_file_that_a_user_has_put_into_a_result_is_never_removed),
-    T(what_a_user_has_written_into_a_part_goes_with_the_next_update),
-    T(skipped_goes_when_no_record_is_bad_any_more),
-    T(a_file_that_fails_the_map_leaves_the_last_result),
-    T(a_result_that_cannot_go_where_output_says_is_in_out_and_error_says_so),
-    T(the_last_result_stays_when_no_file_is_left),
-    T(a_pattern_that_loses_its_last_file_stops_no_update),
-    T(status_says_that_updates_fail_and_how_old_the_result_is),
-    T(a_lost_node_and_another_coordinator_change_nothing),
-    T(failures_of_earlier_updates_do_not_count),
-
-    T(kill_ends_the_job_and_leaves_the_result),
-    T(a_coordinator_that_goes_on_late_changes_no_result),
-    T(however_many_results_a_user_keeps_another_job_ends),
-
-    T(a_job_that_would_read_what_it_makes_is_refused_below_level_9),
-    T(two_jobs_that_would_read_each_others_results_are_refused))
+T_MAIN()

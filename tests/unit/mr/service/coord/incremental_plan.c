@@ -183,11 +183,4 @@ TEST(a_pattern_reads_the_files_that_it_would_match)
     expect_reads("/**/part-*", "/.a/part-00000", false);
 }
 
-T_MAIN(T(tasks_of_items_are_merged_only_at_the_limit_and_only_a_few),
-       T(the_splits_of_a_file_stay_in_ascending_tasks),
-       T(an_input_that_was_mapped_stays_with_its_task),
-       T(a_changed_input_goes_to_the_task_whose_own_is_gone), T(a_new_input_gets_a_new_task),
-       T(a_task_that_has_not_ended_keeps_no_input),
-       T(a_file_among_thousands_that_comes_changes_one_pack_or_two),
-       T(a_time_that_a_wrong_clock_has_noted_does_not_hold_up_a_list),
-       T(a_pattern_reads_the_files_that_it_would_match))
+T_MAIN()

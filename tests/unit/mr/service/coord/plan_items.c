@@ -117,8 +117,4 @@ TEST(keys_that_contradict_each_are_refused)
     }
 }
 
-T_MAIN(T(sixty_lines_fill_six_slots_evenly), T(a_million_files_of_any_size_share_tasks),
-       T(a_plan_made_before_any_worker_has_reported_suits_several_nodes),
-       T(large_files_among_small_ones_do_not_share_a_task),
-       T(an_item_is_named_below_the_fixed_part_of_its_pattern),
-       T(items_and_skipped_output_files_need_level_8), T(keys_that_contradict_each_are_refused))
+T_MAIN()

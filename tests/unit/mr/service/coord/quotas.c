@@ -161,8 +161,4 @@ TEST(a_batch_whose_saved_work_fills_the_quota_can_be_submitted_again)
     rig_end(&g);
 }
 
-T_MAIN(T(a_batch_whose_saved_work_fills_the_quota_can_be_submitted_again),
-       T(a_large_result_is_cloned_to_another_quota_and_counts_there),
-       T(a_large_result_that_does_not_fit_stays_in_out_and_leaves_nothing_behind),
-       T(updates_go_on_when_a_quota_is_set_on_their_output),
-       T(a_job_ends_at_whichever_of_its_files_the_quota_of_jobs_is_full))
+T_MAIN()

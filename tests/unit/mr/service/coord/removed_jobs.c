@@ -180,8 +180,4 @@ TEST(a_name_does_not_begin_anew_while_older_nodes_may_run)
     rig_end(&g);
 }
 
-T_MAIN(T(a_removed_job_leaves_no_row_and_its_name_begins_anew),
-       T(a_job_stays_while_its_directory_its_specification_or_an_earlier_run_is_there),
-       T(a_job_stays_while_another_waits_for_it),
-       T(a_name_does_not_begin_anew_while_older_nodes_may_run),
-       T(an_attempt_of_a_removed_job_stores_nothing_for_the_next_job_of_that_name))
+T_MAIN()

@@ -220,9 +220,4 @@ TEST(a_result_that_is_replaced_in_a_closed_directory_stays_closed)
     rig_end(&g);
 }
 
-T_MAIN(T(a_result_gets_what_new_files_get_from_the_parent_and_the_umask),
-       T(a_directory_that_is_filled_and_updated_keeps_its_settings_and_passes_them_on),
-       T(a_directory_of_another_user_keeps_its_owner_and_inherits_nothing_anew),
-       T(an_update_keeps_the_mode_of_out),
-       T(a_result_must_fit_the_quota_of_the_directory_that_it_replaces),
-       T(a_result_that_is_replaced_in_a_closed_directory_stays_closed))
+T_MAIN()

@@ -430,21 +430,4 @@ TEST(a_coordinator_may_be_replaced_while_it_plans_a_resumed_job)
     }
 }
 
-T_MAIN(T(nothing_is_cut_out_of_a_part_that_was_edited_and_has_its_old_size),
-       T(updates_that_keep_failing_take_no_more_room_and_lose_no_item),
-       T(a_job_that_was_killed_during_its_plan_gets_its_side_inputs),
-       T(its_own_result_is_no_new_input), T(below_level_9_nothing_is_saved),
-       T(a_coordinator_may_be_replaced_while_it_plans_a_resumed_job),
-       T(only_the_skipped_item_runs_and_the_result_is_that_of_a_new_job),
-       T(a_failed_task_keeps_the_items_before_the_failure),
-       T(after_a_kill_only_the_running_task_repeats_work),
-       T(a_job_that_was_killed_before_its_plan_starts_from_the_beginning),
-       T(new_and_changed_files_run_and_take_their_places_in_the_order),
-       T(an_edited_list_runs_only_its_new_lines_and_equal_ones_count_apart),
-       T(an_item_whose_output_was_edited_is_not_taken_over),
-       T(a_changed_side_input_and_a_reduce_are_refused),
-       T(it_needs_the_rights_of_kill_and_is_admitted_like_a_submission),
-       T(an_older_result_is_replaced_but_never_a_newer_one),
-       T(saved_work_goes_when_the_job_is_submitted_again_or_removed),
-       T(in_an_incremental_job_a_change_runs_only_its_own_item),
-       T(an_incremental_job_that_was_killed_is_kept_again))
+T_MAIN()

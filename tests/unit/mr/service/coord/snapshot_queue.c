@@ -170,10 +170,4 @@ TEST(an_update_waits_for_a_snapshot_and_does_not_fail)
     rig_end(&g);
 }
 
-T_MAIN(T(a_job_waits_for_a_snapshot_and_reads_the_moment_of_its_turn),
-       T(one_user_gets_half_of_the_snapshots_however_the_jobs_are_named),
-       T(the_last_snapshot_is_left_for_a_user_who_has_none),
-       T(a_killed_job_gives_its_place_to_the_next_in_line),
-       T(a_job_goes_on_waiting_under_the_next_coordinator),
-       T(dependent_and_incremental_jobs_share_one_snapshot),
-       T(an_update_waits_for_a_snapshot_and_does_not_fail))
+T_MAIN()

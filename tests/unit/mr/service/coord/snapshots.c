@@ -472,21 +472,4 @@ TEST(an_incremental_job_follows_the_snapshots_that_its_pattern_matches)
     rig_end(&g);
 }
 
-T_MAIN(T(inputs_and_side_inputs_may_be_in_a_snapshot), T(wildcards_and_links_lead_into_snapshots),
-       T(two_states_of_one_file_can_be_joined),
-       T(a_job_may_not_enter_a_snapdir_that_its_user_may_not),
-       T(a_job_does_not_read_what_was_in_a_closed_directory_then),
-       T(a_link_does_not_lead_a_job_of_root_into_a_snapdir),
-       T(a_job_fails_if_the_snapshot_in_its_path_is_removed),
-       T(all_stages_read_one_moment_whoever_coordinates),
-       T(a_job_fails_if_all_snapshots_are_taken_and_none_by_a_job),
-       T(the_renewal_notices_that_the_snapshot_is_gone),
-       T(a_snapshot_is_renewed_for_as_long_as_its_job_runs),
-       T(a_job_from_a_backup_does_not_remove_the_snapshot_that_has_its_number_now),
-       T(a_running_job_from_a_backup_does_not_adopt_the_snapshot_of_another_job),
-       T(the_snapshot_has_what_a_mount_has_logged_in_the_input),
-       T(a_mount_that_works_elsewhere_keeps_its_delegations),
-       T(the_snapshot_has_what_was_logged_where_the_live_listing_did_not_get),
-       T(a_job_that_is_killed_or_cannot_start_leaves_no_snapshot), T(a_check_takes_no_snapshot),
-       T(an_incremental_job_has_a_snapshot_only_during_an_update),
-       T(an_incremental_job_follows_the_snapshots_that_its_pattern_matches))
+T_MAIN()

@@ -360,16 +360,4 @@ TEST(a_large_result_is_published_without_the_thread_that_all_jobs_need)
     rig_end(&g);
 }
 
-T_MAIN(T(the_result_of_items_follows_their_files_and_has_no_empty_parts),
-       T(a_line_that_is_appended_runs_no_earlier_one_again),
-       T(a_first_result_without_parts_is_delivered_by_the_next_coordinator),
-       T(a_large_result_is_published_without_the_thread_that_all_jobs_need),
-       T(an_update_touches_only_the_files_that_come_change_and_go),
-       T(a_file_that_a_user_has_removed_or_renamed_comes_back),
-       T(a_users_file_at_the_destination_stops_its_updates),
-       T(a_spare_brings_no_earlier_permissions_back),
-       T(new_files_get_the_group_that_the_destination_has_been_given),
-       T(an_edited_copy_is_repaired_unless_the_job_has_items),
-       T(a_new_file_with_the_name_of_an_old_one_fails_the_update),
-       T(the_hidden_spare_goes_with_the_job),
-       T(late_writes_of_a_coordinator_reach_no_published_directory))
+T_MAIN()

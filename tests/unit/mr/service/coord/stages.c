@@ -268,15 +268,4 @@ TEST(a_job_is_killed_in_any_stage)
     rig_end(&g);
 }
 
-T_MAIN(T(each_stage_has_keys_of_its_own), T(what_is_said_of_the_whole_job_holds_in_each_stage),
-       T(only_the_result_is_compressed), T(errors_in_any_stage_name_their_line),
-       T(what_is_said_of_the_whole_job_stands_in_its_first_or_last_stage),
-       T(a_job_of_several_stages_cannot_be_incremental_and_the_error_says_what_to_do),
-       T(each_stage_reads_what_the_one_before_it_has_made),
-       T(the_files_of_a_job_tell_which_stage_they_are_about),
-       T(a_failure_names_the_task_of_its_stage),
-       T(a_check_plans_the_first_stage_and_shows_the_others),
-       T(nothing_is_left_between_the_stages_of_a_job_that_has_ended),
-       T(other_nodes_go_on_in_the_stage_where_the_coordinator_died),
-       T(a_job_that_has_begun_waits_for_no_other_one_again), T(bad_records_are_kept_for_each_stage),
-       T(a_job_is_killed_in_any_stage))
+T_MAIN()

@@ -452,16 +452,4 @@ TEST(each_update_after_random_changes_equals_a_fresh_run)
         compare_with_fresh_runs(&m, work[i]);
 }
 
-T_MAIN(T(each_update_after_random_changes_equals_a_fresh_run),
-       T(only_the_new_part_of_a_log_is_read), T(an_unfinished_last_record_is_read_again),
-       T(a_log_that_was_also_modified_is_read_again),
-       T(without_the_proof_of_the_store_a_log_is_read_again),
-       T(a_command_gets_the_splits_of_a_fresh_run),
-       T(a_growing_log_neither_piles_up_tasks_nor_loses_its_order),
-       T(a_job_that_grows_large_gets_partitions_of_which_a_line_rewrites_one),
-       T(a_large_top_ranks_only_the_best_keys_of_each_partition_again),
-       T(a_renamed_file_is_not_read_again),
-       T(a_renamed_file_is_read_again_if_the_result_may_show_its_name),
-       T(map_output_survives_an_orderly_restart),
-       T(map_output_is_not_trusted_after_a_crash_or_a_change),
-       T(a_result_grows_old_only_while_its_updates_fail))
+T_MAIN()

@@ -166,11 +166,4 @@ TEST(an_incremental_job_without_a_good_item_goes_on)
     rig_end(&b.g);
 }
 
-T_MAIN(T(sound_items_find_the_one_node_that_works_and_status_names_the_others),
-       T(the_same_holds_before_a_reduce), T(a_bad_item_gets_its_tries_and_no_other_runs_twice),
-       T(an_item_does_not_wait_for_a_drained_or_stopped_node), T(a_deleted_input_is_skipped),
-       T(a_deleted_input_fails_a_job_that_may_skip_nothing), T(each_line_of_a_deleted_list_counts),
-       T(a_deleted_list_fails_the_job_if_its_lines_are_too_many_or_unknown),
-       T(an_incremental_job_leaves_a_deleted_input_out),
-       T(a_run_without_a_good_item_fails_and_the_last_result_stays),
-       T(an_incremental_job_without_a_good_item_goes_on))
+T_MAIN()

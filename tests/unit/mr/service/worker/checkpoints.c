@@ -112,7 +112,4 @@ TEST(the_final_journal_replaces_them)
     rig_end(&b.g);
 }
 
-T_MAIN(T(a_kill_keeps_them_also_behind_a_header_and_in_compressed_parts),
-       T(the_status_of_a_killed_batch_counts_them_and_no_running_task),
-       T(it_does_not_count_finished_items_that_were_not_saved),
-       T(the_loss_of_the_node_keeps_them_with_their_files), T(the_final_journal_replaces_them))
+T_MAIN()

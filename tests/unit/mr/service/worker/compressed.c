@@ -172,8 +172,4 @@ TEST(compressed_output_can_be_decompressed_whatever_its_size)
     g_free(back);
 }
 
-T_MAIN(T(compressed_files_are_refused_while_some_nodes_cannot_decompress_them),
-       T(each_line_of_a_file_that_is_cut_between_members_is_read_once),
-       T(ranges_are_chosen_by_a_sample_of_all_pieces),
-       T(a_line_that_is_too_long_for_cutting_a_file_is_no_silent_loss),
-       T(compressed_output_can_be_decompressed_whatever_its_size))
+T_MAIN()

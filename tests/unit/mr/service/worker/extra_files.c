@@ -148,10 +148,4 @@ TEST(a_result_with_a_users_file_in_one_of_its_directories_is_not_replaced)
     rig_end(&g);
 }
 
-T_MAIN(T(what_maps_and_reduces_write_there_is_in_the_result),
-       T(only_files_of_attempts_that_won_are_there),
-       T(of_a_map_that_ran_again_only_the_files_that_count_are_there),
-       T(two_tasks_that_write_one_name_are_both_named),
-       T(what_cannot_be_published_fails_the_task_with_its_name),
-       T(they_go_where_output_says_and_are_replaced_with_the_result),
-       T(a_result_with_a_users_file_in_one_of_its_directories_is_not_replaced))
+T_MAIN()

@@ -154,11 +154,4 @@ TEST(a_database_that_was_modified_fails_the_job_though_it_is_longer_now)
     rig_end(&g);
 }
 
-T_MAIN(T(a_log_that_grows_is_read_up_to_its_length_at_the_start),
-       T(so_are_small_logs_that_share_a_task),
-       T(a_compressed_log_that_grows_by_whole_members_is_read_as_it_was),
-       T(a_log_that_was_emptied_fails_the_job_though_it_is_longer_now),
-       T(a_file_that_changes_while_it_is_read_fails_the_job),
-       T(a_log_that_its_user_may_read_no_more_fails_the_job),
-       T(a_log_that_grows_fails_the_job_while_mounts_do_not_note_that_they_empty_files),
-       T(a_database_that_was_modified_fails_the_job_though_it_is_longer_now))
+T_MAIN()

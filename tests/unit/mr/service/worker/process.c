@@ -270,13 +270,4 @@ TEST(a_command_has_all_groups_of_its_user)
     rig_end(&g);
 }
 
-T_MAIN(T(lines_of_any_length_reach_a_built_in_map),
-       T(records_of_a_fixed_length_are_searched_up_to_the_end_of_the_input),
-       T(a_signal_for_a_task_never_reaches_its_node),
-       T(jobs_run_though_the_process_that_starts_their_tasks_was_killed),
-       T(jobs_run_in_a_container_that_forbids_clone3),
-       T(what_leaves_the_session_ends_with_its_command),
-       T(what_leaves_the_session_ends_with_a_job_that_is_killed),
-       T(what_leaves_the_session_ends_though_the_command_kills_its_task),
-       T(what_a_command_left_is_no_zombie_when_it_has_ended),
-       T(a_command_has_all_groups_of_its_user))
+T_MAIN()

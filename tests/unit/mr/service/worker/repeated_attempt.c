@@ -122,5 +122,4 @@ TEST(an_attempt_that_has_won_never_runs_again)
     rig_end(&g);
 }
 
-T_MAIN(T(an_attempt_that_was_ended_and_is_wanted_again_runs_again),
-       T(an_attempt_that_has_won_never_runs_again))
+T_MAIN()

@@ -75,5 +75,4 @@ TEST(map_output_that_comes_with_more_than_there_is_is_made_again)
     expect_made_again(send_more);
 }
 
-T_MAIN(T(map_output_that_its_disk_has_damaged_is_made_again),
-       T(map_output_that_comes_with_more_than_there_is_is_made_again))
+T_MAIN()

@@ -171,12 +171,4 @@ TEST(a_coordinator_that_still_goes_by_the_old_level_brings_the_files)
     rig_end(&g);
 }
 
-T_MAIN(T(scripts_and_tables_lie_in_the_directory_of_each_task),
-       T(a_node_fetches_them_once_for_a_job),
-       T(a_job_whose_files_are_missing_or_closed_is_refused_with_its_line),
-       T(no_task_gets_a_file_that_was_changed_since_the_job_began),
-       T(a_command_that_begins_with_a_path_runs_that_file),
-       T(a_command_that_begins_with_a_program_of_the_machine_runs_as_it_is_written),
-       T(a_command_that_fails_for_a_path_of_the_file_system_says_what_to_write),
-       T(a_cluster_with_older_nodes_refuses_the_key_and_runs_the_rest),
-       T(a_coordinator_that_still_goes_by_the_old_level_brings_the_files))
+T_MAIN()

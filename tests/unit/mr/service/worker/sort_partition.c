@@ -264,12 +264,4 @@ TEST(a_sample_runs_the_map_once_for_a_file)
     rig_end(&g);
 }
 
-T_MAIN(T(a_reduce_gets_one_group_after_the_other_each_in_the_order_of_another_field),
-       T(lines_of_equal_fields_come_to_one_reduce),
-       T(sums_come_in_the_order_that_is_asked_for_combined_or_not),
-       T(a_value_that_cannot_be_summed_is_named_with_its_own_key),
-       T(ranges_follow_each_other_and_each_has_its_share), T(a_range_ends_with_a_whole_group),
-       T(groups_of_fields_as_sort_separates_them_are_not_spread),
-       T(a_key_of_most_lines_has_a_range_of_its_own), T(many_files_of_one_line_are_cut_into_ranges),
-       T(counts_by_ranges_are_sorted_as_a_whole), T(all_tasks_cut_their_output_at_the_same_keys),
-       T(a_sample_without_a_match_does_not_fail_the_job), T(a_sample_runs_the_map_once_for_a_file))
+T_MAIN()

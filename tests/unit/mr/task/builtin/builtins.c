@@ -354,23 +354,4 @@ TEST(a_command_combines_the_output_of_each_map_task)
     rig_end(&g);
 }
 
-T_MAIN(T(a_command_combines_the_output_of_each_map_task),
-       T(lines_of_two_inputs_are_joined_by_their_keys),
-       T(what_a_command_makes_of_two_inputs_is_joined),
-       T(the_first_pattern_of_an_input_names_its_left_side),
-       T(numbers_of_a_key_are_reduced_exactly), T(whole_numbers_and_others_are_reduced_together),
-       T(floats_of_any_size_are_reduced_exactly),
-       T(each_value_column_is_reduced_without_its_empty_fields),
-       T(what_earlier_releases_skipped_as_bad_is_still_skipped),
-       T(several_aggregates_find_their_columns_by_number),
-       T(a_later_stage_has_the_names_of_the_aggregates),
-       T(aggregates_use_the_header_that_a_map_command_prints),
-       T(a_total_of_no_rows_has_counts_but_no_sums),
-       T(dates_and_times_are_compared_as_points_in_time), T(a_time_with_the_separator_is_quoted),
-       T(a_record_with_a_bad_value_is_in_no_aggregate),
-       T(a_date_among_numbers_is_still_skipped_as_bad),
-       T(aggregates_without_one_answer_say_what_to_do),
-       T(only_new_forms_of_aggregates_need_new_nodes),
-       T(sort_u_keeps_the_first_of_equal_lines_in_all_partitions),
-       T(the_top_keys_come_largest_first_and_equal_ones_in_their_order),
-       T(whole_lines_are_sorted_and_told_apart), T(no_word_goes_on_in_the_next_record))
+T_MAIN()

@@ -112,8 +112,4 @@ TEST(the_fast_path_reads_the_same_numbers)
     }
 }
 
-T_MAIN(T(the_fast_path_reads_the_same_numbers),
-       T(numbers_are_read_as_people_and_programs_write_them), T(other_text_is_no_number),
-       T(a_number_has_at_most_38_digits), T(sums_are_exact_and_keep_all_places),
-       T(numbers_compare_by_value_however_they_are_written),
-       T(a_quotient_is_rounded_to_six_places_more))
+T_MAIN()

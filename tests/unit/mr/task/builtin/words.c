@@ -216,9 +216,4 @@ TEST(an_average_may_have_more_values_than_the_table_of_short_keys_counts)
     combine_finish(&c);
 }
 
-T_MAIN(T(words_are_found_with_and_without_vectors), T(folding_makes_letters_small_and_no_others),
-       T(a_short_key_is_itself_wherever_its_memory_ends),
-       T(a_sum_may_leave_the_table_of_short_keys),
-       T(keys_are_not_looked_for_once_nearly_all_have_differed),
-       T(an_average_has_all_its_values_in_whichever_table_they_are),
-       T(an_average_may_have_more_values_than_the_table_of_short_keys_counts))
+T_MAIN()

@@ -424,15 +424,4 @@ TEST(the_name_tells_the_format)
     assert_int_equal(compression_of(bytes_str("/a")), COMPRESSION_NONE);
 }
 
-T_MAIN(T(each_format_is_decompressed_whatever_the_size_of_its_pieces),
-       T(concatenated_members_are_one_stream), T(a_file_that_ends_anywhere_too_early_is_an_error),
-       T(a_file_that_is_something_else_is_an_error),
-       T(a_few_bytes_behind_a_gzip_member_are_no_missing_part),
-       T(a_changed_byte_of_the_data_is_an_error),
-       T(damage_anywhere_gives_an_error_or_the_whole_contents),
-       T(a_window_that_is_too_large_is_refused_and_that_of_the_best_levels_is_not),
-       T(members_that_were_made_for_several_processors_are_found),
-       T(each_format_agrees_with_its_tool_wherever_the_input_is_cut),
-       T(the_options_of_each_tool_make_files_that_can_be_cut_anywhere),
-       T(a_gzip_header_with_any_fields_can_be_cut_anywhere),
-       T(the_legacy_format_of_lz4_is_read_block_by_block), T(the_name_tells_the_format))
+T_MAIN()

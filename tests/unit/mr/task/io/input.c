@@ -27,4 +27,4 @@ TEST(all_files_of_a_task_are_read_into_one_buffer)
     (void)close(t.in);
 }
 
-T_MAIN(T(all_files_of_a_task_are_read_into_one_buffer))
+T_MAIN()

@@ -88,6 +88,4 @@ TEST(a_script_that_names_no_interpreter_is_run_by_the_shell)
     g_free(out);
 }
 
-T_MAIN(T(a_program_gets_the_words_and_the_environment_that_a_shell_would_give),
-       T(what_only_a_shell_understands_goes_to_one),
-       T(a_script_that_names_no_interpreter_is_run_by_the_shell))
+T_MAIN()

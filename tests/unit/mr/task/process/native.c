@@ -229,13 +229,4 @@ TEST(a_library_that_cannot_be_used_is_refused_with_what_to_do)
     rig_end(&g);
 }
 
-T_MAIN(T(functions_work_beside_built_ins_and_commands), T(a_map_without_a_reduce_writes_lines),
-       T(a_program_that_a_function_runs_touches_neither_input_nor_output),
-       T(any_bytes_pass_from_map_to_reduce), T(a_combine_makes_the_output_of_maps_smaller),
-       T(an_empty_key_is_one_like_others), T(functions_see_the_order_that_sort_says),
-       T(functions_read_other_records_than_lines), T(stages_call_functions_each_of_its_own),
-       T(a_function_that_fails_says_why_and_where),
-       T(a_bad_record_is_left_out_with_what_was_emitted_for_it),
-       T(a_command_that_fails_beside_a_function_is_told_however_long_its_words_are),
-       T(a_function_that_goes_wrong_ends_its_attempt_and_no_more),
-       T(a_library_that_cannot_be_used_is_refused_with_what_to_do))
+T_MAIN()

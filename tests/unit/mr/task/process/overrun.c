@@ -68,7 +68,4 @@ TEST(the_default_limit_ends_a_command_before_its_file_is_truncated)
                      SIGXFSZ);
 }
 
-T_MAIN(T(a_truncated_file_counts_although_it_is_gone), T(a_process_counts_in_any_process_group),
-       T(a_process_counts_although_it_blocks_the_signal),
-       T(a_script_may_handle_a_lower_limit_of_its_own), T(signals_and_threads_work_under_limits),
-       T(the_default_limit_ends_a_command_before_its_file_is_truncated))
+T_MAIN()

@@ -46,4 +46,4 @@ TEST(children_end_though_another_process_is_stuck)
     assert_int_equal(WEXITSTATUS(status), 0);
 }
 
-T_MAIN(T(children_end_though_another_process_is_stuck))
+T_MAIN()

@@ -72,5 +72,4 @@ TEST(no_command_gets_the_capabilities_of_its_node)
     expect_true_in_child(keep_capability);
 }
 
-T_MAIN(T(no_task_reads_the_keys_of_its_nodes_session),
-       T(no_command_gets_the_capabilities_of_its_node))
+T_MAIN()
