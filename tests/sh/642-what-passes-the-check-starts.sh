@@ -14,6 +14,11 @@ for address in 7080 :7080 http://127.0.0.1:7080; do expect_fail check_with "http
 expect_fail check_with "$(sed -n 's/^listen/http/p' cluster/n1.conf)" -- "uses this address already"
 expect_fail check_with "listen unix:$T/absent/socket" -- "No such file"
 expect_fail check_with 'store-cache 2M' -- "a size from 8M"
+warns() { check_with "$1" 2>said && grep "warning: .*new.conf:[0-9]*: $1 $2" said; }
+warns 'store-cache 1M' '.*automatic' || fail "no warning of store-cache 1M"
+warns 'store-cache 512K' 'means 512G' || fail "no warning of store-cache 512K"
+warns 'scrub-rate 2K' 'means 2G' || fail "no warning of scrub-rate 2K"
+check_with 'store-cache 2K' 2>said && [ ! -s said ] || fail "store-cache 2K is not accepted silently"
 
 [ "$(id -u)" = 0 ] || exit 0
 expect_fail check_with 'job-user nobdy' -- "no such user"
