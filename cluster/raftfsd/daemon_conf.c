@@ -6,6 +6,7 @@
 #include "cluster/base/identity.h"
 #include "cluster/base/proto/zones.h"
 #include "cluster/base/settings.h"
+#include "cluster/base/text/size.h"
 
 static const char *const known_keys[] = {
     "scrub-period", "scrub-rate",   "scrub-max-age", "backup-max-age",
@@ -310,6 +311,40 @@ static int parse_scrub(struct daemon_conf *c, struct errmsg *msg)
     return err;
 }
 
+/* The key's entry, if its suffix was taken as a factor for MiB and not as a unit (conf_mib). */
+static const struct conf_entry *multiplied(const struct conf *conf, const char *key, uint64_t mib)
+{
+    const struct conf_entry *e = conf_next(conf, key, NULL);
+    uint64_t n;
+    if (!e || size_parse(bytes_str(e->value), mib, &n) < 0)
+        return NULL;
+    return g_ascii_isdigit(e->value[strlen(e->value) - 1]) ? NULL : e;
+}
+
+static void warn_of_factor(const struct conf_entry *e, uint64_t mib, struct errmsg *warning)
+{
+    conf_error(e, warning, "%s %s means %uG, because K multiplies a number of MiB; use M or G",
+               e->key, e->value, (unsigned)(mib >> 10));
+}
+
+/* Such a size may be a million times what was meant. But nodes run with it, so it is no error. */
+static void check_units(struct daemon_conf *c)
+{
+    const struct conf_entry *cache = multiplied(c->conf, "store-cache", c->store_cache_mib);
+    const struct conf_entry *rate = multiplied(c->conf, "scrub-rate", c->scrub_rate >> 20);
+    if (cache && c->store_cache_mib == MIB(1)) {
+        c->store_cache_mib = 0;
+        conf_error(cache, &c->warnings[c->n_warnings++],
+                   "store-cache %s is below the minimum of 8M, so the size is automatic; remove "
+                   "the line, or give a larger size",
+                   cache->value);
+    } else if (cache && c->store_cache_mib >= KIB(64)) { /* less is a plausible number of GiB */
+        warn_of_factor(cache, c->store_cache_mib, &c->warnings[c->n_warnings++]);
+    }
+    if (rate)
+        warn_of_factor(rate, c->scrub_rate >> 20, &c->warnings[c->n_warnings++]);
+}
+
 int daemon_conf_load(const char *path, struct daemon_conf *ret, struct errmsg *msg)
 {
     struct daemon_conf c = {0};
@@ -340,6 +375,7 @@ int daemon_conf_load(const char *path, struct daemon_conf *ret, struct errmsg *m
         daemon_conf_finish(&c);
         return err;
     }
+    check_units(&c);
     *ret = c;
     return 0;
 }

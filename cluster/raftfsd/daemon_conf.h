@@ -43,6 +43,8 @@ struct daemon_conf {
     uint64_t scrub_period_s, scrub_rate, scrub_max_age_s, backup_max_age_s; /* as node_config */
     bool write_once;
     enum log_level log_level;
+    struct errmsg warnings[2]; /* of lines that are accepted, but probably mistaken */
+    unsigned n_warnings;
 };
 
 /* -ERR_CONFIG, and the errors of conf_load. */

@@ -454,10 +454,16 @@ static int daemon_run(const struct options *o)
         err = start_check_rest(&d.conf, &warning, &msg);
         if (warning.text[0])
             tell(warning.text);
+        for (unsigned i = 0; i < d.conf.n_warnings; i++) {
+            errmsg_prefix(&d.conf.warnings[i], 0, "warning");
+            tell(d.conf.warnings[i].text);
+        }
     } else if (err == 0) {
         log_init("raftfsd", d.conf.log_level);
         if (systemd_logs_stderr())
             log_to(-1); /* syslog(3) leads there, too, with levels */
+        for (unsigned i = 0; i < d.conf.n_warnings; i++)
+            log_event(LOG_WARN, "%s", d.conf.warnings[i].text);
         err = daemon_start(&d, o->parent_fd, &msg);
     }
     if (err < 0) {
