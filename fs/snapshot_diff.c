@@ -35,41 +35,21 @@ struct diff {
 
 /* --- the inodes that were written ------------------------------------------------------------- */
 
-/* Appends one page, and moves *lo past it. */
-static int read_written_page(struct diff *d, struct key *lo, const struct key *hi, GArray *ret,
-                             bool *ret_more)
-{
-    struct txn t CLEANUP(txn_finish) = {0};
-    txn_changed(&t, key_view(lo), key_view(hi), MIN(d->number[FROM], d->number[TO]),
-                SCAN_ENTRIES_MAX);
-    t.snapshot = MAX(d->number[FROM], d->number[TO]);
-    int rc = volume_run_reads(d->live, &t);
-    if (rc)
-        return rc;
-    const struct kv_result *r = t.reply.reads;
-    if (r->more && r->n_pairs == 0)
-        return -EIO;
-    for (uint32_t i = 0; i < r->n_pairs; i++) {
-        fs_ino ino;
-        rc = key_parse_ino(r->pairs[i].key, 'I', &ino);
-        if (rc)
-            return rc;
-        g_array_append_val(ret, ino);
-        *lo = key_inode(ino);
-        lo->p[lo->n++] = 0;
-    }
-    *ret_more = r->more;
-    return 0;
-}
-
 static int read_written(struct diff *d, unsigned shard, GArray *ret)
 {
     struct key lo, hi;
-    int rc = 0;
+    struct scanner s CLEANUP(scanner_finish) = volume_scanner(d->live);
     range_inodes(shard, &lo, &hi);
-    for (bool more = true; more && rc == 0;)
-        rc = read_written_page(d, &lo, &hi, ret, &more);
-    return rc;
+    txn_changed(&s.request, key_view(&lo), key_view(&hi), MIN(d->number[FROM], d->number[TO]),
+                SCAN_ENTRIES_MAX);
+    s.request.snapshot = MAX(d->number[FROM], d->number[TO]);
+    for (const struct kv_pair *p; (p = scanner_next(&s));) {
+        fs_ino ino;
+        s.err = key_parse_ino(p->key, 'I', &ino);
+        if (s.err == 0)
+            g_array_append_val(ret, ino);
+    }
+    return s.err;
 }
 
 /* 1: both sides have this inode, and its row was not written between them; 0; or an errno. */

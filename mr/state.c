@@ -6,8 +6,9 @@
 #define SCAN_PAGE  1000
 #define DELETE_MAX 1000
 
-static int state_run(struct state *s, struct txn *t)
+static int state_run(void *state, struct txn *t)
 {
+    const struct state *s = state;
     return txn_run(s->client, t, s->patience_ms, s->cancel);
 }
 
@@ -70,36 +71,29 @@ int state_delete_version(struct state *s, struct bytes key, uint64_t version)
     return rc == -ERR_FAILED ? 0 : rc;
 }
 
+struct scanner state_scanner(struct state *s)
+{
+    return (struct scanner){state_run, s, -ERR_INVALID};
+}
+
 int state_scan(struct state *s, struct arena *a, struct bytes lo, struct bytes hi,
                struct state_pair **ret, size_t *ret_n)
 {
     GArray *all = g_array_new(FALSE, FALSE, sizeof(struct state_pair));
-    bool more = true;
-    int rc = 0;
-    while (more && rc == 0) {
-        struct txn t CLEANUP(txn_finish) = {0};
-        txn_scan(&t, lo, hi, SCAN_PAGE, false);
-        rc = state_run(s, &t);
-        if (rc < 0)
-            break;
-        const struct kv_result *r = &t.reply.reads[0];
-        for (uint32_t i = 0; i < r->n_pairs; i++) {
-            struct state_pair p = {arena_copy(a, r->pairs[i].key), arena_copy(a, r->pairs[i].value),
-                                   r->pairs[i].version};
-            g_array_append_val(all, p);
-        }
-        more = r->more && r->n_pairs;
-        if (more)
-            lo = arena_key_after(a, g_array_index(all, struct state_pair, all->len - 1).key);
+    struct scanner rows CLEANUP(scanner_finish) = state_scanner(s);
+    txn_scan(&rows.request, lo, hi, SCAN_PAGE, false);
+    for (const struct kv_pair *p; (p = scanner_next(&rows));) {
+        struct state_pair copy = {arena_copy(a, p->key), arena_copy(a, p->value), p->version};
+        g_array_append_val(all, copy);
     }
-    if (rc == 0) {
+    if (rows.err == 0) {
         *ret = arena_array(a, all->len, sizeof **ret);
         if (all->len)
             memcpy(*ret, all->data, all->len * sizeof **ret);
         *ret_n = all->len;
     }
     g_array_unref(all);
-    return rc;
+    return rows.err;
 }
 
 /* version: that `guard` must have; 0: there is no guard. */

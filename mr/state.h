@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "cluster/client/client.h"
+#include "cluster/client/scanner.h"
 #include "mr/schema.h"
 
 struct state {
@@ -29,6 +29,7 @@ NODISCARD int state_put(struct state *s, struct bytes key, struct bytes value);
 NODISCARD int state_delete(struct state *s, struct bytes key);
 /* Deletes a value that still has `version`; 0 also if it has not. */
 NODISCARD int state_delete_version(struct state *s, struct bytes key, uint64_t version);
+struct scanner state_scanner(struct state *s); /* for ranges that are too large for state_scan */
 struct state_pair {
     struct bytes key, value;
     uint64_t version;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/backup/snapshot_source.h"
 
+#include "cluster/client/scanner.h"
 #include "cluster/client/snapshots.h"
 
 #define LIST_MS 30000
@@ -60,21 +61,6 @@ int snapshot_source_counters(struct client *c, const struct snapshot_info *snaps
             counters[first + i] = t.reply.reads[i].version;
     }
     return 0;
-}
-
-/* The lowest valid key above this one; after a shard's highest, the next shard's start. */
-static struct bytes key_after(struct bytes key, struct arena *a)
-{
-    uint8_t *p = arena_zalloc(a, key.n + 1);
-    size_t n = key.n;
-    memcpy(p, key.p, n);
-    if (n < KEY_MAX)
-        return bytes_of(p, n + 1);
-    while (++p[n - 1] == 0 && n > 2)
-        n--;
-    if (p[n - 1] == 0) /* the carry into the shard's high byte */
-        p[0]++;
-    return bytes_of(p, n);
 }
 
 /* One call of snapshot_source_read. */
@@ -150,7 +136,7 @@ static int read_around_loss(struct reading *r, struct bytes *lo, struct bytes hi
     if (err == 0)
         err = read_range(r, *lo, first.key, 1);
     if (err == 0 && r->n == 0) {
-        *lo = key_after(first.key, r->arena);
+        *lo = scanner_key_after(first.key, r->arena);
         err = read_range(r, first.key, *lo, 1);
         first.is_lost = err == -ERR_CORRUPT;
         if (first.is_lost) {
@@ -170,7 +156,7 @@ int snapshot_source_read(struct client *c, const struct snapshot_info *snapshot,
 {
     struct reading r = {c, snapshot, since, a, msg};
     uint8_t first[2], next[2];
-    struct bytes lo = after.n > 0 ? key_after(after, a) : shard_start(first, shard);
+    struct bytes lo = after.n > 0 ? scanner_key_after(after, a) : shard_start(first, shard);
     const struct bytes hi = shard_start(next, shard + 1);
     int err;
     do {

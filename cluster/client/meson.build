@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # The builders of transactions alone: tests put another client behind the same header.
-client_txn_lib = static_library('client_txn', 'txn.c',
+client_txn_lib = static_library('client_txn', 'scanner.c', 'txn.c',
   include_directories: root, implicit_include_directories: false, dependencies: [base_dep])
 client_txn_dep = declare_dependency(link_with: client_txn_lib, include_directories: root,
   dependencies: [base_dep])

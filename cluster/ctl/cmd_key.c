@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
+#include "cluster/client/scanner.h"
 #include "cluster/ctl/commands.h"
 #include "cluster/base/text/key_text.h"
 #include "cluster/base/text/refusal.h"
@@ -179,48 +180,35 @@ static void print_pair(const struct kv_pair *p, bool keys_only)
     puts(line->str);
 }
 
-/* The first key that may follow: with one more byte, if there can be any. */
-static void go_behind(GByteArray *lo, struct bytes last)
+struct scan_source {
+    struct client *client;
+    unsigned timeout_ms;
+};
+
+static int run_page(void *ctx, struct txn *t)
 {
-    g_byte_array_set_size(lo, 0);
-    g_byte_array_append(lo, last.p, (guint)last.n);
-    if (last.n < KEY_MAX)
-        g_byte_array_append(lo, (const uint8_t *)"", 1);
-    else
-        next_prefix(lo);
+    const struct scan_source *from = ctx;
+    return txn_run(from->client, t, from->timeout_ms, NULL);
 }
 
-/* All of [lo, hi), page by page; lo is moved along. */
-static int scan_range(struct ctl *ctl, struct client *c, GByteArray *lo, struct bytes hi,
-                      bool keys_only)
-{
-    for (bool more = true; more;) {
-        struct txn CLEANUP(txn_finish) t = {0};
-        txn_scan(&t, bytes_of_array(lo), hi, SCAN_PAGE, keys_only);
-        if (run_txn(ctl, c, &t, "scan") < 0)
-            return CTL_FAILED;
-        const struct kv_result *r = &t.reply.reads[0];
-        for (uint32_t i = 0; i < r->n_pairs; i++) {
-            if (r->pairs[i].key.n < 2)
-                return ctl_error("scan: the node returned a key without a shard");
-            print_pair(&r->pairs[i], keys_only);
-        }
-        more = r->more && r->n_pairs > 0;
-        if (more) {
-            go_behind(lo, r->pairs[r->n_pairs - 1].key);
-            more = bytes_cmp(bytes_of_array(lo), hi) < 0;
-        }
-    }
-    return CTL_OK;
-}
-
-/* The range of all keys that begin with lo, which is used up. */
+/* Prints all keys that begin with lo. */
 static int scan_prefix(struct ctl *ctl, struct client *c, GByteArray *lo, bool keys_only)
 {
     g_autoptr(GByteArray) hi = g_byte_array_new();
     g_byte_array_append(hi, lo->data, lo->len);
     next_prefix(hi);
-    return scan_range(ctl, c, lo, bytes_of_array(hi), keys_only);
+    struct scan_source from = {c, ctl->timeout_s * 1000};
+    struct scanner s CLEANUP(scanner_finish) = {run_page, &from, -ERR_INVALID};
+    txn_scan(&s.request, bytes_of_array(lo), bytes_of_array(hi), SCAN_PAGE, keys_only);
+    for (const struct kv_pair *p; (p = scanner_next(&s));) {
+        if (p->key.n < 2)
+            return ctl_error("scan: the node returned a key without a shard");
+        print_pair(p, keys_only);
+    }
+    struct errmsg msg;
+    if (s.err)
+        (void)refusal_set(&msg, s.err, 0, BYTES_NONE);
+    return s.err ? ctl_error("scan: %s", msg.text) : CTL_OK;
 }
 
 int cmd_scan(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)

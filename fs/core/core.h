@@ -17,6 +17,7 @@
 #include <pthread.h>
 #include <sys/stat.h>
 #include "cluster/base/level.h"
+#include "cluster/client/scanner.h"
 #include "fs/cache/cache.h"
 #include "fs/core/turn.h"
 #include "fs/schema/schema.h"
@@ -142,6 +143,7 @@ NODISCARD int volume_run_or_resend(struct volume *v, struct txn *t);
 /* volume_run for a transaction without compares, whose reads the caller wants: 0 if t->reply has a result
  * for each of them, or an errno. */
 NODISCARD int volume_run_reads(struct volume *v, struct txn *t);
+struct scanner volume_scanner(struct volume *v); /* runs its pages with volume_run_reads */
 /* volume_run in two steps, for transactions that write no inode and no directory entry.
  * session: volume_session() before the start. */
 NODISCARD int volume_start(struct volume *v, struct txn *t, uint64_t session);

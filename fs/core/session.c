@@ -523,6 +523,16 @@ int volume_run_reads(struct volume *v, struct txn *t)
     return rc == 0 && t->reply.n_reads == n_reads ? 0 : -EIO;
 }
 
+static int run_page(void *v, struct txn *t)
+{
+    return volume_run_reads(v, t);
+}
+
+struct scanner volume_scanner(struct volume *v)
+{
+    return (struct scanner){run_page, v, -EIO};
+}
+
 int volume_run_under(struct volume *v, struct txn *t, uint64_t session)
 {
     uint64_t before = thread_session;

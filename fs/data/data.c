@@ -324,26 +324,25 @@ void block_writer_destroy(struct block_writer *w)
 int scan_blocks(struct volume *v, fs_ino content_id, const struct block_range *r, uint64_t *from,
                 unsigned most, bool versions, GArray *ret)
 {
-    struct txn t CLEANUP(txn_finish) = {0};
+    struct scanner s CLEANUP(scanner_finish) = volume_scanner(v);
     struct key lo, hi;
     range_blocks(r->shard, content_id, *from, r->to, &lo, &hi);
     if (versions)
-        txn_scan(&t, key_view(&lo), key_view(&hi), most, true);
+        txn_scan(&s.request, key_view(&lo), key_view(&hi), most, true);
     else
-        txn_keys(&t, key_view(&lo), key_view(&hi), most, client_level(v->client));
-    int rc = volume_run_reads(v, &t);
-    if (rc)
-        return rc;
-    const struct kv_result *res = &t.reply.reads[0];
+        txn_keys(&s.request, key_view(&lo), key_view(&hi), most, client_level(v->client));
+    const struct kv_result *res = scanner_next_page(&s);
+    if (!res)
+        return s.err;
     for (uint32_t i = 0; i < res->n_pairs; i++) {
         struct found f = {.version = res->pairs[i].version};
-        rc = key_parse_block(res->pairs[i].key, &f.block);
+        int rc = key_parse_block(res->pairs[i].key, &f.block);
         if (rc)
             return rc;
         g_array_append_val(ret, f);
         *from = (uint64_t)f.block + 1;
     }
-    if (!res->more)
+    if (s.done)
         *from = r->to;
     return 0;
 }

@@ -49,25 +49,14 @@ static int list_shard(struct volume *v, unsigned shard, GArray *ret)
 {
     struct key lo = key_lock(ino_make(shard, 0, 0)), hi = lo;
     memset(hi.p + hi.n - sizeof(fs_ino), 0xff, sizeof(fs_ino)); /* beyond all inode numbers */
-    for (bool more = true; more;) {
-        struct txn t CLEANUP(txn_finish) = {0};
-        txn_scan(&t, key_view(&lo), key_view(&hi), SCAN_ENTRIES_MAX, false);
-        int rc = volume_run_reads(v, &t);
-        if (rc)
-            return rc;
-        const struct kv_result *r = &t.reply.reads[0];
-        for (uint32_t i = 0; i < r->n_pairs; i++) {
-            fs_ino ino;
-            const bool is_row = key_parse_ino(r->pairs[i].key, 'L', &ino) == 0;
-            rc = is_row ? add_row(v, ino, r->pairs[i].value, ret)
-                        : key_parse_wake(r->pairs[i].key, &ino);
-            if (rc)
-                return rc;
-            lo = key_lock(ino + 1);
-        }
-        more = r->more && r->n_pairs > 0;
+    struct scanner s CLEANUP(scanner_finish) = volume_scanner(v);
+    txn_scan(&s.request, key_view(&lo), key_view(&hi), SCAN_ENTRIES_MAX, false);
+    for (const struct kv_pair *p; (p = scanner_next(&s));) {
+        fs_ino ino;
+        const bool is_row = key_parse_ino(p->key, 'L', &ino) == 0;
+        s.err = is_row ? add_row(v, ino, p->value, ret) : key_parse_wake(p->key, &ino);
     }
-    return 0;
+    return s.err;
 }
 
 static int by_file(const void *a, const void *b)

@@ -306,15 +306,11 @@ static int begin_question(struct keeper *k)
  * use are added to `held`. */
 static int take_answers(struct keeper *k, GHashTable *held)
 {
-    struct txn t CLEANUP(txn_finish) = {0};
+    struct scanner s CLEANUP(scanner_finish) = volume_scanner(k->v);
     struct key lo, hi;
     range_answers(k->session, &lo, &hi);
-    txn_scan(&t, key_view(&lo), key_view(&hi), SCAN_ENTRIES_MAX, false);
-    int rc = volume_run_reads(k->v, &t);
-    if (rc)
-        return rc;
-    for (uint32_t i = 0; i < t.reply.reads[0].n_pairs; i++) {
-        const struct kv_pair *p = &t.reply.reads[0].pairs[i];
+    txn_scan(&s.request, key_view(&lo), key_view(&hi), SCAN_ENTRIES_MAX, false);
+    for (const struct kv_pair *p; (p = scanner_next(&s));) {
         struct dec d = dec_of(p->value);
         uint64_t session;
         if (key_parse_session(p->key, &session) || dec_u64(&d) != k->v->orphan->round)
@@ -325,7 +321,7 @@ static int take_answers(struct keeper *k, GHashTable *held)
         }
         g_hash_table_remove(k->awaited, &session);
     }
-    return 0;
+    return s.err;
 }
 
 static int clear_question(struct keeper *k)
@@ -402,30 +398,28 @@ static void hold_open_files(struct keeper *k)
 
 /* --- the keeper ------------------------------------------------------------------------------- */
 
+static int read_orphans(void *keeper, struct txn *t)
+{
+    return keeper_read(keeper, get_be16(t->m.reads[0].key.p), t);
+}
+
 static int scan_shard(struct keeper *k, unsigned shard)
 {
     uint64_t session = volume_ref_begin(k->v).session;
     struct key lo, hi;
     range_orphans(shard, &lo, &hi);
-    for (bool more = true; more;) {
-        struct txn t CLEANUP(txn_finish) = {0};
-        txn_scan(&t, key_view(&lo), key_view(&hi), SCAN_ENTRIES_MAX, true);
-        int rc = keeper_read(k, shard, &t);
-        if (rc || t.reply.n_reads != 1)
-            return rc < 0 ? rc : -EIO;
-        const struct kv_result *r = &t.reply.reads[0];
-        for (uint32_t i = 0; i < r->n_pairs; i++) {
-            fs_ino ino;
-            if (key_parse_ino(r->pairs[i].key, 'O', &ino))
-                return -EIO;
-            ref_orphaned(k->v, ino);
-            orphan_add(k->v, ino);
-            lo = key_orphan(ino + 1);
-        }
-        more = r->more && r->n_pairs > 0;
+    struct scanner s CLEANUP(scanner_finish) = {read_orphans, k, -EIO};
+    txn_scan(&s.request, key_view(&lo), key_view(&hi), SCAN_ENTRIES_MAX, true);
+    for (const struct kv_pair *p; (p = scanner_next(&s));) {
+        fs_ino ino;
+        if (key_parse_ino(p->key, 'O', &ino))
+            return -EIO;
+        ref_orphaned(k->v, ino);
+        orphan_add(k->v, ino);
     }
-    refs_scanned(k->v, shard, session);
-    return 0;
+    if (s.err == 0)
+        refs_scanned(k->v, shard, session);
+    return s.err;
 }
 
 static void scan_all(struct keeper *k)

@@ -91,39 +91,13 @@ int each_shard_read(struct volume *v, struct each_shard *e)
     return rc > 0 ? -EIO : rc;
 }
 
-/* No key of ours is longer than a struct key, so one that fills it has no extensions. */
-int key_after(struct bytes key, struct key *ret)
-{
-    struct key next = {.n = (uint16_t)key.n};
-    if (key.n > sizeof(next.p))
-        return -EIO;
-    memcpy(next.p, key.p, key.n);
-    if (next.n < sizeof(next.p)) {
-        next.p[next.n++] = 0;
-    } else {
-        while (next.n > 3 && next.p[next.n - 1] == UINT8_MAX)
-            next.n--;
-        next.p[next.n - 1]++;
-    }
-    *ret = next;
-    return 0;
-}
-
 int each_row(struct volume *v, struct key lo, struct key hi, bool speculative, row_fn *row,
              void *ctx)
 {
-    for (;;) {
-        struct txn t CLEANUP(txn_finish) = {.speculative = speculative};
-        txn_scan(&t, key_view(&lo), key_view(&hi), SCAN_ENTRIES_MAX, false);
-        int rc = volume_run_reads(v, &t);
-        if (rc)
-            return rc;
-        const struct kv_result *r = &t.reply.reads[0];
-        for (uint32_t i = 0; i < r->n_pairs && rc == 0; i++)
-            rc = row(ctx, r->pairs[i].key, r->pairs[i].value);
-        if (rc == 0 && r->more)
-            rc = r->n_pairs ? key_after(r->pairs[r->n_pairs - 1].key, &lo) : -EIO;
-        if (rc || !r->more)
-            return rc;
-    }
+    struct scanner s CLEANUP(scanner_finish) = volume_scanner(v);
+    s.request.speculative = speculative;
+    txn_scan(&s.request, key_view(&lo), key_view(&hi), SCAN_ENTRIES_MAX, false);
+    for (const struct kv_pair *p; (p = scanner_next(&s));)
+        s.err = row(ctx, p->key, p->value);
+    return s.err;
 }

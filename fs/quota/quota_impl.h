@@ -52,7 +52,6 @@ NODISCARD int each_shard_read(struct volume *v, struct each_shard *e);
 typedef int row_fn(void *ctx, struct bytes key, struct bytes value);
 NODISCARD int each_row(struct volume *v, struct key lo, struct key hi, bool speculative,
                        row_fn *row, void *ctx);
-NODISCARD int key_after(struct bytes key, struct key *ret); /* the next possible one, or -EIO */
 
 /* --- record.c --- */
 /* If there is none, *ret has only the number, and QUOTA_REMOVED. */

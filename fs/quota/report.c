@@ -99,10 +99,16 @@ static int take_scan(void *ctx, unsigned shard, const struct kv_result *r)
     range_usage(shard, &lo, &hi);
     for (uint32_t i = 0; i < r->n_pairs; i++)
         (void)add_usage(l, r->pairs[i].key, r->pairs[i].value);
-    int rc = r->more && r->n_pairs ? key_after(r->pairs[r->n_pairs - 1].key, &lo) : 0;
+    if (r->more && r->n_pairs > 0) {
+        const struct bytes last = r->pairs[r->n_pairs - 1].key;
+        if (last.n >= sizeof(lo.p))
+            return -EIO;
+        lo = (struct key){.n = (uint16_t)(last.n + 1)}; /* ends with a zero byte */
+        memcpy(lo.p, last.p, last.n);
+    }
     if (r->more)
         g_array_append_val(l->rest, lo);
-    return rc;
+    return 0;
 }
 
 static int read_usage(struct listing *l, bool *ret_partial)

@@ -14,8 +14,7 @@
 /* A directory that is being walked. */
 struct level {
     struct inode dir;
-    struct key next, end; /* the entries that are not listed yet */
-    bool listed;
+    struct scanner entries;
     bool abandoned;  /* a quota was set on it or removed, whose record leads to another walk */
     GArray *subdirs; /* fs_ino: listed, and still to be entered */
 };
@@ -118,13 +117,11 @@ static int by_ino(const void *a, const void *b)
 
 static int walk_page(const struct walk *w, struct level *l)
 {
-    struct txn t CLEANUP(txn_finish) = {0};
-    txn_scan(&t, key_view(&l->next), key_view(&l->end), SCAN_ENTRIES_MAX, false);
-    int rc = volume_run_reads(w->v, &t);
-    if (rc)
-        return rc;
-    const struct kv_result *r = &t.reply.reads[0];
-    struct entry *all = arena_array(&t.arena, r->n_pairs + 1, sizeof(*all));
+    const struct kv_result *r = scanner_next_page(&l->entries);
+    if (!r)
+        return l->entries.err;
+    struct entry *all = arena_array(&l->entries.page.arena, r->n_pairs + 1, sizeof(*all));
+    int rc = 0;
     unsigned count = 0;
     for (uint32_t i = 0; i < r->n_pairs; i++) {
         uint32_t type;
@@ -140,9 +137,7 @@ static int walk_page(const struct walk *w, struct level *l)
                 break;
         rc = step(w, l, all + i, n);
     }
-    l->listed = !r->more;
-    if (rc == 0 && r->more)
-        rc = r->n_pairs ? key_after(r->pairs[r->n_pairs - 1].key, &l->next) : -EIO;
+    txn_finish(&l->entries.page); /* or each level of a deep tree would keep one */
     return rc;
 }
 
@@ -159,14 +154,16 @@ static bool is_on_stack(const struct walk *w, fs_ino ino)
 /* A rescued volume may have a cycle. */
 static int enter(struct walk *w, fs_ino ino)
 {
-    struct level l = {0};
+    struct level l = {.entries = volume_scanner(w->v)};
     int rc = inode_read(w->v, ino, NULL, &l.dir);
     if (rc || (w->stack->len > 0 && is_own_tree(&l.dir)) || is_on_stack(w, ino))
         return rc == -ESTALE ? 0 : rc;
     rc = w->stack->len == 0 && l.dir.quota ? xattrs_count(w->v, &l.dir) : 0;
     if (rc)
         return rc;
-    range_dentries(ino, 0, &l.next, &l.end);
+    struct key lo, hi;
+    range_dentries(ino, 0, &lo, &hi);
+    txn_scan(&l.entries.request, key_view(&lo), key_view(&hi), SCAN_ENTRIES_MAX, false);
     l.subdirs = g_array_new(FALSE, FALSE, sizeof(fs_ino));
     g_array_append_val(w->stack, l);
     return 0;
@@ -193,6 +190,7 @@ static int clear_pending(struct volume *v, const struct inode *entered)
 
 static void level_clear(void *p)
 {
+    scanner_finish(&((struct level *)p)->entries);
     g_array_unref(((struct level *)p)->subdirs);
 }
 
@@ -208,7 +206,7 @@ int walk_tree(struct volume *v, fs_ino top, bool everything)
             fs_ino subdir = g_array_index(l->subdirs, fs_ino, l->subdirs->len - 1);
             g_array_set_size(l->subdirs, l->subdirs->len - 1);
             rc = enter(&w, subdir);
-        } else if (!l->abandoned && !l->listed) {
+        } else if (!l->abandoned && !l->entries.done) {
             rc = walk_page(&w, l);
         } else {
             rc = l->abandoned ? 0 : clear_pending(v, &l->dir);

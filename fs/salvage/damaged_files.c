@@ -3,6 +3,7 @@
 
 #include <sys/stat.h>
 #include "cluster/base/clock.h"
+#include "cluster/client/scanner.h"
 #include "fs/schema/schema.h"
 
 #define DEPTH_MAX 2048
@@ -82,15 +83,16 @@ size_t damaged_files_count(const struct damaged_files *all)
 
 /* --- reading ---------------------------------------------------------------------------------- */
 
-static bool run(struct search *s, struct txn *t)
+static int run(void *search, struct txn *t)
 {
+    struct search *s = search;
     const uint64_t now_ms = clock_mono_ms();
     t->snapshot = s->files[0]->snapshot;
     if (s->err == 0 && now_ms >= s->deadline_ms)
         s->err = -ERR_TIMEOUT;
     if (s->err == 0)
         s->err = txn_run(s->client, t, (unsigned)MIN(s->deadline_ms - now_ms, INT_MAX), NULL);
-    return s->err == 0;
+    return s->err;
 }
 
 static bool read_inode(struct search *s, fs_ino ino, struct inode *ret)
@@ -99,7 +101,7 @@ static bool read_inode(struct search *s, fs_ino ino, struct inode *ret)
     if (ino_shard(ino) >= client_shards(s->client))
         return false;
     txn_get_part(&t, KEY(key_inode(ino)), 0, INODE_SIZE);
-    return run(s, &t) && inode_decode(ino, t.reply.reads[0].value, ret) == 0;
+    return run(s, &t) == 0 && inode_decode(ino, t.reply.reads[0].value, ret) == 0;
 }
 
 /* Is called for each row of a scan. Returns false if it needs no more rows. */
@@ -107,23 +109,12 @@ typedef bool row_fn(struct search *s, struct bytes key, struct bytes value);
 
 static void scan(struct search *s, struct bytes lo, struct bytes hi, row_fn *each)
 {
-    struct enc from CLEANUP(enc_finish) = {0};
-    enc_raw(&from, lo.p, lo.n);
-    for (;;) {
-        struct txn t CLEANUP(txn_finish) = {0};
-        txn_scan(&t, enc_view(&from), hi, 0, false);
-        if (!run(s, &t))
+    struct scanner rows CLEANUP(scanner_finish) = {run, s, -ERR_INVALID};
+    txn_scan(&rows.request, lo, hi, 0, false);
+    for (const struct kv_pair *p; (p = scanner_next(&rows));)
+        if (!each(s, p->key, p->value))
             return;
-        const struct kv_result *page = &t.reply.reads[0];
-        for (uint32_t i = 0; i < page->n_pairs; i++)
-            if (!each(s, page->pairs[i].key, page->pairs[i].value))
-                return;
-        if (!page->more || page->n_pairs == 0)
-            return;
-        enc_reset(&from);
-        enc_raw(&from, page->pairs[page->n_pairs - 1].key.p, page->pairs[page->n_pairs - 1].key.n);
-        enc_u8(&from, 0);
-    }
+    s->err = s->err ? s->err : rows.err;
 }
 
 static void scan_tag(struct search *s, unsigned shard, uint8_t tag, row_fn *each)

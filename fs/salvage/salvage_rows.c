@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "fs/salvage/salvage_rows.h"
 
+#include "cluster/client/scanner.h"
+
 static bool run(struct rows *r, struct txn *t)
 {
     if (r->err == 0)
@@ -85,35 +87,27 @@ struct bytes rows_get(struct rows *r, struct bytes key, struct arena *a)
     return t.reply.reads[0].value.n ? arena_copy(a, t.reply.reads[0].value) : bytes_str("");
 }
 
+static int run_page(void *rows, struct txn *t)
+{
+    struct rows *r = rows;
+    flush(r);
+    return run(r, t) ? 0 : r->err;
+}
+
 static void scan_shard(struct rows *r, unsigned shard, uint8_t tag, bool with_values, rows_fn *fn,
                        void *ctx)
 {
-    uint8_t lo[KEY_MAX] = {0, 0, tag}, hi[3] = {0, 0, (uint8_t)(tag + 1)};
-    size_t lo_n = sizeof(hi);
-    put_be16(lo, (uint16_t)shard);
-    put_be16(hi, (uint16_t)shard);
-    for (bool more = true; more;) {
-        struct txn t CLEANUP(txn_finish) = {0};
-        const struct bytes from = bytes_of(lo, lo_n), to = bytes_of(hi, sizeof(hi));
-        flush(r);
-        if (with_values)
-            txn_scan(&t, from, to, SCAN_ENTRIES_MAX, false);
-        else
-            txn_keys(&t, from, to, SCAN_ENTRIES_MAX, client_level(r->o->client));
-        if (!run(r, &t))
-            return;
-        const struct kv_result *page = &t.reply.reads[0];
-        for (uint32_t i = 0; i < page->n_pairs; i++)
-            fn(ctx, page->pairs[i].key, page->pairs[i].value);
-        more = page->more && page->n_pairs > 0;
-        if (more) { /* right after the last key, or after all that are longer than ours */
-            const struct bytes last = page->pairs[page->n_pairs - 1].key;
-            lo_n = MIN(last.n, sizeof(lo) - 1);
-            memcpy(lo, last.p, lo_n);
-            lo[lo_n++] = last.n < sizeof(lo) ? 0 : UINT8_MAX;
-            more = bytes_cmp(last, bytes_of(lo, lo_n)) < 0;
-        }
-    }
+    const uint8_t lo[] = {(uint8_t)(shard >> 8), (uint8_t)shard, tag};
+    const uint8_t hi[] = {lo[0], lo[1], (uint8_t)(tag + 1)};
+    const struct bytes from = bytes_of(lo, sizeof(lo)), to = bytes_of(hi, sizeof(hi));
+    struct scanner s CLEANUP(scanner_finish) = {run_page, r, -ERR_INVALID};
+    if (with_values)
+        txn_scan(&s.request, from, to, SCAN_ENTRIES_MAX, false);
+    else
+        txn_keys(&s.request, from, to, SCAN_ENTRIES_MAX, client_level(r->o->client));
+    for (const struct kv_pair *p; (p = scanner_next(&s));)
+        fn(ctx, p->key, p->value);
+    r->err = r->err ? r->err : s.err;
 }
 
 void rows_scan(struct rows *r, uint8_t tag, bool with_values, rows_fn *fn, void *ctx)

@@ -49,8 +49,6 @@ static void cut_page(GArray *page)
 static int parse_page(const struct kv_result *r, GArray *page)
 {
     int rc = 0;
-    if (r->more && r->n_pairs == 0) /* no node says so: it would go on for ever */
-        return -EIO;
     g_array_set_size(page, r->n_pairs);
     for (uint32_t i = 0; i < r->n_pairs && rc == 0; i++)
         rc = parse_entry(&r->pairs[i], &g_array_index(page, struct entry, i));
@@ -60,21 +58,18 @@ static int parse_page(const struct kv_result *r, GArray *page)
 static int read_page(struct volume *v, fs_ino dir, uint64_t cookie, unsigned limit, GArray *page,
                      bool *ret_more, struct promise *ret_promise)
 {
-    struct txn t CLEANUP(txn_finish) = {0};
+    struct scanner s CLEANUP(scanner_finish) = volume_scanner(v);
     struct key lo, hi;
     range_dentries(dir, cookie, &lo, &hi);
-    txn_scan(&t, key_view(&lo), key_view(&hi), limit, false);
-    t.keep = t.leased = true;
-    int rc = volume_run_reads(v, &t);
+    txn_scan(&s.request, key_view(&lo), key_view(&hi), limit, false);
+    s.request.keep = s.request.leased = true;
+    const struct kv_result *r = scanner_next_page(&s);
+    int rc = r ? parse_page(r, page) : s.err;
     if (rc)
         return rc;
-    const struct kv_result *r = &t.reply.reads[0];
-    rc = parse_page(r, page);
-    if (rc)
-        return rc;
-    *ret_more = r->more;
-    *ret_promise = t.promise;
-    if (r->more)
+    *ret_more = !s.done;
+    *ret_promise = s.page.promise;
+    if (!s.done)
         cut_page(page);
     return 0;
 }

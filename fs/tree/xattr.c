@@ -216,30 +216,19 @@ static int list_names(struct volume *v, fs_ino ino, GString *ret)
 {
     struct key lo, hi;
     range_xattrs(ino, &lo, &hi);
-    for (bool more = true; more;) {
-        struct txn t CLEANUP(txn_finish) = {0};
-        txn_keys(&t, key_view(&lo), key_view(&hi), SCAN_ENTRIES_MAX, client_level(v->client));
-        t.leased = true;
-        int rc = volume_run_reads(v, &t);
-        if (rc)
-            return rc;
-        const struct kv_result *r = &t.reply.reads[0];
-        for (uint32_t i = 0; i < r->n_pairs; i++) {
-            struct bytes key = r->pairs[i].key;
-            if (key.n <= KEY_XATTR_NAME || key.n >= sizeof(lo.p))
-                return -EIO;
-            g_string_append_len(ret, (const char *)key.p + KEY_XATTR_NAME,
-                                (gssize)(key.n - KEY_XATTR_NAME));
-            g_string_append_c(ret, '\0');
-            memcpy(lo.p, key.p, key.n); /* goes on behind it */
-            lo.p[key.n] = '\0';
-            lo.n = (uint8_t)(key.n + 1);
-        }
-        more = r->more && r->n_pairs > 0;
+    struct scanner s CLEANUP(scanner_finish) = volume_scanner(v);
+    txn_keys(&s.request, key_view(&lo), key_view(&hi), SCAN_ENTRIES_MAX, client_level(v->client));
+    s.request.leased = true;
+    for (const struct kv_pair *p; (p = scanner_next(&s));) {
+        if (p->key.n <= KEY_XATTR_NAME || p->key.n >= sizeof(lo.p))
+            return -EIO;
+        g_string_append_len(ret, (const char *)p->key.p + KEY_XATTR_NAME,
+                            (gssize)(p->key.n - KEY_XATTR_NAME));
+        g_string_append_c(ret, '\0');
         if (ret->len > XATTR_LIST_MAX)
             return -E2BIG;
     }
-    return 0;
+    return s.err;
 }
 
 int64_t volume_listxattr(struct volume *v, fs_ino ino, char *list, size_t n)

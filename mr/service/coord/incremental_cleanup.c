@@ -109,12 +109,9 @@ typedef bool is_obsolete_fn(const struct cleanup *t, enum task_kind kind, uint32
 static void remove_rows(struct coord *c, const struct cleanup *t, enum task_kind kind,
                         struct bytes lo, struct bytes hi, is_obsolete_fn *is_obsolete)
 {
-    for (;;) {
-        struct txn scan CLEANUP(txn_finish) = {0};
-        txn_scan(&scan, lo, hi, LISTS_PER_SCAN, true);
-        if (txn_run(c->state.client, &scan, c->state.patience_ms, c->state.cancel) < 0)
-            return;
-        const struct kv_result *page = &scan.reply.reads[0];
+    struct scanner s CLEANUP(scanner_finish) = state_scanner(&c->state);
+    txn_scan(&s.request, lo, hi, LISTS_PER_SCAN, true);
+    for (const struct kv_result *page; (page = scanner_next_page(&s));) {
         struct txn removal CLEANUP(txn_finish) = {0};
         for (uint32_t i = 0, n = 0; i < page->n_pairs; i++) {
             uint32_t task, number;
@@ -130,9 +127,6 @@ static void remove_rows(struct coord *c, const struct cleanup *t, enum task_kind
             txn_reset(&removal);
             n = 0;
         }
-        if (!page->more || !page->n_pairs)
-            return;
-        lo = arena_key_after(&c->arena, page->pairs[page->n_pairs - 1].key);
     }
 }
 

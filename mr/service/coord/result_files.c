@@ -123,23 +123,21 @@ static int read_page(struct reader *r, const struct kv_result *page)
 /* Reads the rows of the tasks [first, end). The first page is short, because some callers want only one file. */
 static int read_tasks(struct reader *r, uint32_t first, uint32_t end)
 {
-    const struct state *s = &r->d->c->state;
+    struct state *s = &r->d->c->state;
     const struct coord_job *j = r->d->j;
     struct arena a CLEANUP(arena_finish) = {0};
     struct bytes lo = key_extra(&a, s->shards, j->name, j->rec.epoch, r->kind, first, 0, 0),
                  hi = key_extra(&a, s->shards, j->name, j->rec.epoch, r->kind, end, 0, 0);
-    for (unsigned limit = 2;; limit = BATCH) {
-        struct txn t CLEANUP(txn_finish) = {0};
-        txn_scan(&t, lo, hi, limit, false);
-        int rc = txn_run(s->client, &t, s->patience_ms, s->cancel);
-        if (rc < 0)
-            return rc == -ERR_CANCELED ? -EINTR : rc == -ERR_TIMEOUT ? -ETIMEDOUT : -EIO;
-        const struct kv_result *page = &t.reply.reads[0];
-        int no = read_page(r, page);
-        if (no || !page->more || !page->n_pairs)
-            return no;
-        lo = arena_key_after(&a, page->pairs[page->n_pairs - 1].key);
+    struct scanner rows CLEANUP(scanner_finish) = state_scanner(s);
+    int no = 0;
+    txn_scan(&rows.request, lo, hi, 2, false);
+    for (const struct kv_result *page; no == 0 && (page = scanner_next_page(&rows));) {
+        no = read_page(r, page);
+        rows.request.m.reads[0].len = BATCH;
     }
+    if (rows.err == 0)
+        return no;
+    return rows.err == -ERR_CANCELED ? -EINTR : rows.err == -ERR_TIMEOUT ? -ETIMEDOUT : -EIO;
 }
 
 /* Neighboring tasks share a scan. */

@@ -3,7 +3,7 @@
 client_fixture = static_library('client_fixture', 'fake_listen.c', 'fake_node.c', 'fake_orders.c', 'fixture.c', 'setup.c',
   include_directories: root,
   dependencies: [client_dep, t_dep, threads])
-foreach name : ['adopt', 'closest_node', 'conf', 'delegation', 'groups', 'leader', 'leader_search', 'level', 'listen', 'outcome', 'overload', 'pipeline', 'resolve', 'release', 'retry', 'session', 'share', 'txn', 'window', 'wire']
+foreach name : ['adopt', 'closest_node', 'conf', 'delegation', 'groups', 'leader', 'leader_search', 'level', 'listen', 'outcome', 'overload', 'pipeline', 'resolve', 'release', 'retry', 'scanner', 'session', 'share', 'txn', 'window', 'wire']
   test('client-' + name,
     executable('test_client_' + name, name + '.c',
       link_with: client_fixture,

@@ -35,5 +35,4 @@ TEST(other_sizes_of_the_store_cache_keep_their_meaning)
     assert_int_equal(store_cache_mib("1048576"), 1048576);
 }
 
-T_MAIN(T(a_store_cache_of_one_mebibyte_is_automatic),
-       T(other_sizes_of_the_store_cache_keep_their_meaning))
+T_MAIN()

@@ -183,15 +183,12 @@ TEST(a_file_that_gives_no_answer_holds_up_its_neighbours_once)
 }
 
 /* Taken for an empty directory, its files would be missing in a copy. */
-TEST(a_list_whose_answer_makes_no_sense_fails)
+TEST(a_list_goes_on_after_a_page_without_names)
 {
     struct pair w = begin();
     make_file(w.b.v, FS_ROOT, "f");
     (void)attr_of(w.a.v, FS_ROOT);
-    GPtrArray *names = g_ptr_array_new_with_free_func(g_free);
     fake_fail_scan(w.a.client);
-    T_ERRNO(EIO, volume_readdir(w.a.v, FS_ROOT, 0, false, look_up, names));
-    g_ptr_array_free(names, TRUE);
     assert_int_equal(list(w.a.v, FS_ROOT), 1);
     pair_end(&w);
 }
