@@ -175,6 +175,18 @@ allow() { # FOLDER: sets $allowed
         grep -v '\(->\|\.\)\(clock\|mono\|wall\)' >"$list"
     complain_of "time or chance not through the node's environment" <"$list"
 
+    # The codes of err.h overlap with errnos: -ERR_BUSY equals -EINTR. A variable `no` holds an errno.
+    awk '/^}/ { code = errno = 0 }
+        !/-E|errno|err_/ || /^ *\/?\* / { next }
+        /[ (]no [=!]?= -ERR_|err_(text|name|errno|retryable)\(-?(no|errno)\)/ { print FILENAME ":" FNR }
+        sub(/.* return /, " ") {
+            gsub(/\/\*.*|[=!]= -E[A-Z_]+/, "")
+            if (/ -ERR_| err_from_errno\(/) code = 1
+            if (/ -E[A-Z2]+[^A-Z2_]| -errno| -err_errno\(/) errno = 1
+            if (code && errno) print FILENAME ":" FNR
+        }' $(sources cluster fs mr | grep '\.[ch]$') >"$list"
+    complain_of "mixes errnos with the codes of err.h; convert with err_errno or err_from_errno" <"$list"
+
     # Tests wait for conditions. (A job's command may sleep; a kill at a random moment is no wait.)
     grep -HnE '^[^"]*(^|[^_a-z"])(sleep|usleep|nanosleep) *[0-9(]' \
         $(sources tests/sh tests/unit tests/sim | grep '\.\(sh\|c\)$' | grep -v 'sh/lib.sh') |

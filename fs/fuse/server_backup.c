@@ -193,13 +193,13 @@ static int open_volume(struct server *s, unsigned ms UNUSED, struct errmsg *msg)
                                      .read_only = true,
                                      .immutable = true};
     struct volume_attr root;
-    int r = volume_open(&o, &d->volume, msg);
+    int r = err_from_errno(-volume_open(&o, &d->volume, msg));
 
-    if (r == -ENOENT)
+    if (r == -ERR_NOT_FOUND)
         return errmsg_set(msg, r, "%s has no files: its cluster had never been mounted",
                           s->backup->path);
     if (r == 0 && volume_getattr(d->volume, FS_ROOT, &root) < 0)
-        r = errmsg_set(msg, -EIO, "its root directory cannot be read");
+        r = errmsg_set(msg, -ERR_IO, "its root directory cannot be read");
     if (r < 0 && read_error.text[0])
         return errmsg_set(msg, r,
                           "the backup's root directory is lost: %s; choose another with at=NAME, "

@@ -55,6 +55,7 @@ static int probe_shards(struct server *s, unsigned ms, struct errmsg *msg)
     return r;
 }
 
+/* Returns 0 or a negative errno. */
 static int open_volume(struct server *s, unsigned ms, struct errmsg *msg)
 {
     struct daemon *d = &s->daemon;
@@ -68,7 +69,7 @@ static int open_volume(struct server *s, unsigned ms, struct errmsg *msg)
     int r = client_cancel_init(&never);
 
     if (r < 0)
-        return errmsg_set(msg, r, "eventfd: %s", err_text(r));
+        return errmsg_set(msg, -err_errno(r), "eventfd: %s", err_text(r));
     volume_thread_cancel(&never); /* patience counts only with one */
     (void)volume_thread_patience(ms);
     r = d->volume ? 0 : volume_open(&vo, &d->volume, msg); /* the second time it may be there */
@@ -97,14 +98,15 @@ static int reach_volume(struct server *s, unsigned ms, struct errmsg *msg)
 
     if (r == 0 && needs_every_group(s) && probe_shards(s, ms, msg) == -ERR_TIMEOUT)
         return -ERR_UNREACHABLE;
-    if (r == 0)
-        r = open_volume(s, ms, msg);
-    if (r == -ENOSPC && s->takes_over) { /* a node that is alone cannot even log; that may pass */
+    if (r < 0)
+        return r;
+    const int no = open_volume(s, ms, msg);
+    if (no == -ENOSPC && s->takes_over) { /* a node that is alone cannot even log; that may pass */
         g_usleep(AGAIN_MS * G_TIME_SPAN_MILLISECOND);
         return -ERR_UNREACHABLE;
     }
-    if (r != -ETIMEDOUT)
-        return r;
+    if (no != -ETIMEDOUT)
+        return err_from_errno(-no);
     /* The node that led when we asked does not any more, or leads group 0 alone. */
     r = client_probe(c, AGAIN_MS, msg);
     return r < 0 ? r : errmsg_set(msg, -ERR_UNREACHABLE, "some of its groups have no leader");
@@ -149,8 +151,8 @@ int server_create_tables(struct server *s)
     lock_owners_restore(d->lock_owners, d->saved);
     d->barrier = barrier_create(&locks_barrier_ops, d->volume);
     d->specs = specs_create(d->saved);
-    int r = synth_table_create(d, &d->synthetic);
-    return r < 0 ? r : request_watch_create(&d->watch);
+    const int no = synth_table_create(d, &d->synthetic);
+    return err_from_errno(no < 0 ? -no : -request_watch_create(&d->watch));
 }
 
 static int connect_volume(struct server *s, struct errmsg *msg)
@@ -237,7 +239,7 @@ static int prepare(struct server *s, struct errmsg *msg)
 
 static int run(struct server *s)
 {
-    return workers_run(&s->daemon);
+    return err_from_errno(-workers_run(&s->daemon));
 }
 
 /* --- before an upgrade --- */
