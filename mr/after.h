@@ -3,6 +3,7 @@
  * after.h - the jobs that a job waits for, which its key `after` names.
  *
  * They are jobs of the same user, and of each the newest run counts.
+ * Errors are the codes of err.h.
  */
 #pragma once
 

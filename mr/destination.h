@@ -27,7 +27,7 @@ struct destination {
 };
 
 /* Resolves `path`. The strings in *ret point into `path` and the arena. -ERR_CONFIG: `who`
- * cannot create anything there. Other errors are the volume's. All set msg. */
+ * cannot create anything there. The volume's errors become codes of err.h. All set msg. */
 NODISCARD int destination_find(struct volume *v, const struct volume_caller *who, const char *path,
                                struct arena *a, struct destination *ret, struct errmsg *msg);
 

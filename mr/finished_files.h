@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* finished_files.h - the finished items of a batch with `each: file`, and those among them whose input was deleted. */
+/* finished_files.h - the finished items of a batch with `each: file`, and those among them whose input was deleted.
+ * Errors are the codes of err.h. */
 #pragma once
 
 #include "mr/journal_rows.h"

@@ -6,6 +6,7 @@
  * When the coordinator restarts a task, it stores one with the
  * entries that the task inherits. Their *generations* give the order. Entries name inodes, so they must not be in
  * files that the job's user could write. The output itself is in the work directory.
+ * Errors are the codes of err.h.
  */
 #pragma once
 

@@ -7,6 +7,7 @@
  * whole-file splits, in the order of spec->files. This pins them like the inputs, so all tasks
  * get the same bytes. `ino` 0 means that the file does not exist, which is only allowed for a
  * path taken from a command.
+ * Errors are the codes of err.h.
  */
 #pragma once
 
@@ -17,7 +18,7 @@
 #define SIDE_INPUT_BYTES_MAX GIB(1) /* for all files of a job; each node caches them */
 
 /* Resolves and pins `files` (of struct spec_file). *ret has one item for each, in the arena.
- * -ERR_CONFIG with a message that names the file and the fix; other errors are the volume's. */
+ * -ERR_CONFIG with a message that names the file and the fix; the volume's errors are converted. */
 NODISCARD int side_inputs_find(struct volume *v, const struct volume_caller *who,
                                const GPtrArray *files, struct arena *a, struct split_record **ret,
                                struct errmsg *msg);

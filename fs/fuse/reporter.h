@@ -4,6 +4,7 @@
  * (cluster/activity/README.md).
  *
  * All but reporter_create do nothing if the reporter is NULL.
+ * Errors are the codes of err.h.
  */
 #pragma once
 

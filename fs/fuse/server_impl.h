@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* server_impl.h - what server.c shares with the kinds of mount. For the main thread. */
+/* server_impl.h - what server.c shares with the kinds of mount. For the main thread.
+ * Errors are the codes of err.h. */
 #pragma once
 
 #include "fs/fuse/daemon.h"

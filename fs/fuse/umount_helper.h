@@ -8,6 +8,7 @@
  * It finds the daemon by an advisory lock on /dev/fuse, whose offset names the mount: the file system may
  * hang, and keeps root out if a user has mounted it. Only a mount with `-o writeback` is asked, by an fsync
  * before the unmount, so that lost changes are reported.
+ * Errors are the codes of err.h, unless stated otherwise.
  */
 #pragma once
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* path_inodes.h - follows a path without a volume. It only reads, and checks no permissions. Any thread. */
+/* path_inodes.h - follows a path without a volume. It only reads, and checks no permissions. Any thread.
+ * Errors are the codes of err.h. */
 #pragma once
 
 #include "cluster/client/client.h"

@@ -6,6 +6,7 @@
  * may sleep for the kernel's caches, but never waits for the cluster. `lock` guards all state. It is also
  * taken by the threads that listen for recalls, so only the cache's lock is taken under it, and the client
  * is never called. Functions marked "locked" are called with `lock` held.
+ * Errors are the codes of err.h.
  */
 #pragma once
 

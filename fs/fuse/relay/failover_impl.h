@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* failover_impl.h - what failover.c, binding.c, handover.c and unsynced.c share. */
+/* failover_impl.h - what failover.c, binding.c, handover.c and unsynced.c share.
+ * Errors are the codes of err.h, unless stated otherwise. */
 #pragma once
 
 #include <pthread.h>

@@ -7,6 +7,7 @@
  * the file's pages when it has changed, or when its mark begins or ends.
  *
  * Any thread.
+ * Errors are the codes of err.h.
  */
 #pragma once
 

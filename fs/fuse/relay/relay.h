@@ -10,6 +10,7 @@
  * The relay answers INIT by itself. The node lets the kernel cache no names and no attributes.
  *
  * For the main thread, in this order, except relay_probe, relay_pin and relay_drain.
+ * Errors are the codes of err.h.
  */
 #pragma once
 

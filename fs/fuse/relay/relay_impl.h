@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* relay_impl.h - what the relay's threads (relay.c, watch.c) share with the serving of requests (requests.c). */
+/* relay_impl.h - what the relay's threads (relay.c, watch.c) share with the serving of requests (requests.c).
+ * Errors are the codes of err.h. */
 #pragma once
 
 #include <linux/fuse.h>

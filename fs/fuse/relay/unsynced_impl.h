@@ -4,6 +4,7 @@
  *
  * All functions need the lock. Those that return an int may release it to ask a node, which invalidates pointers
  * to handles and files; their errors are those of relay_unsynced_ask.
+ * Errors are the codes of err.h, unless stated otherwise.
  */
 #pragma once
 

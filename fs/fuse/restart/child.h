@@ -3,6 +3,7 @@
  * child.h - the holder's child processes, and the programs that they run.
  *
  * A program is an open descriptor, so it stays the same when its file is replaced. For a process without threads.
+ * Errors are the codes of err.h, unless stated otherwise.
  */
 #pragma once
 

@@ -3,6 +3,7 @@
  * holdings.h - what a holder owns: the mount, the log, the lock of a private store and the file of the saved state.
  *
  * Call the functions in their order. Errors are one line for the user in msg.
+ * Errors are the codes of err.h.
  */
 #pragma once
 

@@ -2,6 +2,7 @@
 /*
  * quiesce.h - the old server's part of an upgrade: a thread that waits for IPC_HAND_OVER, brings the mount to a
  * state in which a crash loses nothing, and exits the process. If that takes too long, the server goes on.
+ * Errors are the codes of err.h.
  */
 #pragma once
 

@@ -4,6 +4,7 @@
  *
  * Without a reader, programs on the mount could not even be killed. If the mount is unmounted or gets a signal, and
  * the server is still not ready some seconds later, the thread ends the process.
+ * Errors are the codes of err.h.
  */
 #pragma once
 

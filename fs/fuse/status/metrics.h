@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* metrics.h - the mount's figures for Prometheus, at the address of -o http=. */
+/* metrics.h - the mount's figures for Prometheus, at the address of -o http=.
+ * Errors are the codes of err.h. */
 #pragma once
 
 #include "fs/fuse/daemon.h"

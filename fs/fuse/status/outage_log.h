@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * outage_log.h - a thread that probes the cluster, and logs when it is unreachable, why, and when it is back.
+ * Errors are the codes of err.h.
  */
 #pragma once
 

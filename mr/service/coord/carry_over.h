@@ -12,6 +12,7 @@
  *   u64                     job_record.started_ns; that changes when a plan is complete, which outdates the items
  *   u32 length, u64 ...     the inodes of the output files of all deleted inputs
  *   u32 length, splits, journal entry      for each item
+ * Errors are the codes of err.h.
  */
 #pragma once
 

@@ -6,6 +6,7 @@
  * it can be stopped at any moment. The caller serializes these calls.
  *
  *   coord_create -> start -> stop -> destroy
+ * Errors are the codes of err.h.
  */
 #pragma once
 

@@ -2,6 +2,7 @@
 /*
  * coord_plan.h - the records of a run are written in steps, and count only once the job's record says
  * so. Each transaction compares the version of the job's record.
+ * Errors are the codes of err.h.
  */
 #pragma once
 

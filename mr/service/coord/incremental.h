@@ -13,6 +13,7 @@
  * result in place and sets `error` in the record.
  *
  * A job that is resumed (mr/resume.h) is planned and published as one such update.
+ * Errors are the codes of err.h.
  */
 #pragma once
 

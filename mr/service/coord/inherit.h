@@ -5,6 +5,7 @@
  *
  * A file is recognized by its path and version, and a line by its path and text. So the lines of a list stay
  * finished when the list is edited. Each entry goes to at most one task.
+ * Errors are the codes of err.h.
  */
 #pragma once
 

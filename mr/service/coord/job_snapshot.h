@@ -6,6 +6,7 @@
  * one, puts it into the job's record, so all stages, workers and later coordinators read the same.
  * Whoever coordinates the job renews it. It is removed after the job (mr/work_dir.h) or the update.
  * One that a dead coordinator has taken and not recorded expires.
+ * Errors are the codes of err.h.
  */
 #pragma once
 

@@ -6,6 +6,7 @@
  * admitted in the order of joining, but one whose user has too many lets others pass. The catalog tells who has
  * snapshots, so a new coordinator only loses the order, and begins with that of submission.
  * Called by the coordinator's thread.
+ * Errors are the codes of err.h.
  */
 #pragma once
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* superseded_files.h - an output file of a deleted input gives way to another item that writes its name. */
+/* superseded_files.h - an output file of a deleted input gives way to another item that writes its name.
+ * Errors are the codes of err.h. */
 #pragma once
 
 #include "mr/service/coord/coord_impl.h"

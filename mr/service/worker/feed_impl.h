@@ -4,6 +4,7 @@
  *
  * The functions return 0, an error with f->msg, or 1 if the task has gone away. `file` is NULL if the
  * whole file is in f->small.
+ * Errors are the codes of err.h.
  */
 #pragma once
 

@@ -5,6 +5,7 @@
  * It has one thread, and one more for each attempt. The caller serializes these calls.
  *
  *   worker_create -> start -> stop -> destroy
+ * Errors are the codes of err.h.
  */
 #pragma once
 
