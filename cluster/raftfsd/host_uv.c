@@ -74,7 +74,7 @@ struct host {
     struct histogram sync_times, stalls;
     _Atomic uint64_t longest_stall_ns;
     struct sync_thread *syncs; /* one thread, so they stay in order */
-    struct sync_thread *sides; /* for the side files of the log: a batch's writes, and one chore */
+    struct sync_thread *sides; /* for the side files of the log: a batch's writes, and one job */
 };
 
 /* The disk has no place for a context; there is one host in a process. */

@@ -2,7 +2,7 @@
 store_lib = static_library('store',
   'wal/archive.c', 'wal/archive_toc.c', 'wal/inspect.c', 'wal/log_files.c', 'wal/log_index.c', 'wal/reader.c', 'wal/record.c',
   'wal/recover.c', 'wal/replay.c', 'wal/salvage.c', 'wal/segment.c', 'wal/span_read.c', 'wal/wal.c',
-  'wal/chores.c', 'wal/last_batch.c', 'wal/side_archive.c', 'wal/side_file.c', 'wal/side_files.c', 'wal/side_find.c',
+  'wal/background_jobs.c', 'wal/last_batch.c', 'wal/side_archive.c', 'wal/side_file.c', 'wal/side_files.c', 'wal/side_find.c',
   'wal/split.c', 'wal/wal_space.c', 'wal/wal_submit.c', 'wal/wishes.c',
   'pages/appender.c', 'pages/batch.c', 'pages/collect.c', 'pages/damage.c', 'pages/edit.c', 'pages/iter.c',
   'pages/map.c', 'pages/offers.c', 'pages/pace.c', 'pages/punch.c', 'pages/ranking.c',

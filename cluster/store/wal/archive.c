@@ -197,7 +197,7 @@ static void add_live(struct archive *a, const struct log_index *live)
     }
 }
 
-struct archive *archive_open(struct segment_pool *pool, struct chores *chores,
+struct archive *archive_open(struct segment_pool *pool, struct background_jobs *jobs,
                              const struct log_index *live, bool damaged)
 {
     struct archive *a = g_new0(struct archive, 1);
@@ -205,7 +205,7 @@ struct archive *archive_open(struct segment_pool *pool, struct chores *chores,
     a->reading = g_array_new(FALSE, FALSE, sizeof(uint64_t));
     a->toc_path = g_strdup_printf("%s/" TOC_NAME, pool->dir);
     g_queue_init(&a->segments);
-    side_archive_init(&a->sides, chores);
+    side_archive_init(&a->sides, jobs);
     log_index_init(&a->index, live->span_bytes);
     const bool has_toc = find_files(a);
     /* The records that a damaged log has lost may have replaced entries that are still there. */
@@ -410,7 +410,8 @@ static void remove_side(struct archive *a, struct side_file *f, bool at_once)
     if (at_once)
         (void)side_remove(a->pool->disk, a->pool->dir, f->id); /* else the next start finds it */
     else
-        chores_add(a->sides.chores, &(struct chore){.kind = CHORE_REMOVE, .id = f->id});
+        background_jobs_add(a->sides.jobs,
+                            &(struct background_job){.kind = BACKGROUND_REMOVE, .id = f->id});
     g_free(f);
 }
 
@@ -449,7 +450,7 @@ void archive_retire_side(struct archive *a, struct side_file *f, const struct wa
 
 void archive_house(struct archive *a)
 {
-    if (chores_idle(a->sides.chores))
+    if (background_jobs_idle(a->sides.jobs))
         side_archive_look(&a->sides);
 }
 

@@ -19,7 +19,7 @@
  */
 #pragma once
 
-#include "cluster/store/wal/chores.h"
+#include "cluster/store/wal/background_jobs.h"
 #include "cluster/store/wal/segment.h"
 #include "cluster/store/wal/span_read.h"
 
@@ -51,9 +51,9 @@ void archive_read_end(struct archive *a, struct span_read *r);
 
 /* --- for the log --- */
 
-/* After recovery, which has filled the pool and the index `live`. The pool and the chores are
+/* After recovery, which has filled the pool and the index `live`. The pool and the jobs are
  * borrowed; the caller runs those that the archive adds. */
-struct archive *archive_open(struct segment_pool *pool, struct chores *chores,
+struct archive *archive_open(struct segment_pool *pool, struct background_jobs *jobs,
                              const struct log_index *live, bool damaged);
 void archive_close(struct archive *a); /* NULL is fine */
 /* An ENTRY record goes into the next batch of the current segment. */

@@ -9,9 +9,9 @@ static void destroy_queue(gpointer q)
     g_queue_free_full(q, g_free);
 }
 
-void side_archive_init(struct side_archive *a, struct chores *chores)
+void side_archive_init(struct side_archive *a, struct background_jobs *jobs)
 {
-    *a = (struct side_archive){.chores = chores,
+    *a = (struct side_archive){.jobs = jobs,
                                .groups = g_ptr_array_new_with_free_func(destroy_queue)};
 }
 
@@ -33,25 +33,27 @@ static GQueue *find_queue(const struct side_archive *a, uint32_t gid)
     return NULL;
 }
 
-static void on_looked(void *ctx, struct chore *c, int err)
+static void on_looked(void *ctx, struct background_job *job, int err)
 {
     struct side_archive *a = ctx;
-    const GQueue *q = find_queue(a, c->gid);
+    const GQueue *q = find_queue(a, job->gid);
     for (const GList *l = q ? q->tail : NULL; l; l = l->prev) {
         struct side_file *f = l->data;
-        if (f->id != c->id)
+        if (f->id != job->id)
             continue;
         a->sole_bytes -= f->sole ? f->bytes : 0;
-        f->sole = c->sole;
+        f->sole = job->sole;
         a->sole_bytes += f->sole ? f->bytes : 0;
         return;
     }
 }
 
-static void add_chore(struct side_archive *a, enum chore_kind kind, const struct side_file *f)
+static void add_job(struct side_archive *a, enum background_job_kind kind,
+                    const struct side_file *f)
 {
-    const struct chore c = {.kind = kind, .id = f->id, .gid = f->gid, .done = on_looked, .ctx = a};
-    chores_add(a->chores, &c);
+    const struct background_job job = {
+        .kind = kind, .id = f->id, .gid = f->gid, .done = on_looked, .ctx = a};
+    background_jobs_add(a->jobs, &job);
 }
 
 void side_archive_add(struct side_archive *a, struct side_file *f)
@@ -64,7 +66,7 @@ void side_archive_add(struct side_archive *a, struct side_file *f)
     g_queue_push_tail(q, f);
     if (!f->archived) {
         f->sole = false;
-        add_chore(a, CHORE_ARCHIVE, f);
+        add_job(a, BACKGROUND_ARCHIVE, f);
     }
     f->archived = true;
     a->bytes += f->bytes;
@@ -100,7 +102,7 @@ void side_archive_look(struct side_archive *a)
         const GQueue *q = g_ptr_array_index(a->groups, i);
         for (const GList *l = q->head; l; l = l->next, n++)
             if (n >= a->look_from && n - a->look_from < LOOKS_AT_A_TIME)
-                add_chore(a, CHORE_LOOK, l->data);
+                add_job(a, BACKGROUND_LOOK, l->data);
     }
     a->look_from = a->look_from + LOOKS_AT_A_TIME < n ? a->look_from + LOOKS_AT_A_TIME : 0;
 }

@@ -2,22 +2,22 @@
 /*
  * side_archive.h - the side files of the archive (archive.h), which decides what comes and goes.
  *
- * Each group's files are a queue, oldest first. The functions only add chores; the caller runs them.
+ * Each group's files are a queue, oldest first. The functions only add background jobs; the caller runs them.
  * Threads: the log's.
  */
 #pragma once
 
-#include "cluster/store/wal/chores.h"
+#include "cluster/store/wal/background_jobs.h"
 
 struct side_archive {
-    struct chores *chores; /* borrowed */
-    GPtrArray *groups;     /* GQueue of struct side_file; none is empty */
+    struct background_jobs *jobs; /* borrowed */
+    GPtrArray *groups;            /* GQueue of struct side_file; none is empty */
     uint64_t bytes;
     uint64_t sole_bytes; /* of the files that are known to have no other link */
     guint look_from;     /* counts through all files */
 };
 
-void side_archive_init(struct side_archive *a, struct chores *chores);
+void side_archive_init(struct side_archive *a, struct background_jobs *jobs);
 void side_archive_finish(struct side_archive *a);
 
 /* Takes a closed file, and gives it the archive's name unless it has that. */

@@ -10,7 +10,7 @@ struct side_group {
     uint32_t gid;
     struct side_file *current; /* in `used`; or NULL */
     struct side_file *next;    /* owned, empty; or NULL */
-    bool making;               /* a chore makes the next one */
+    bool making;               /* a background job makes the next one */
     bool ending;               /* the current one takes no more */
     unsigned idle;             /* calls of side_files_house since its last large entry */
 };
@@ -30,11 +30,11 @@ static struct side_group *find_group(const struct side_files *s, uint32_t gid)
 
 /* --- life ------------------------------------------------------------------------------------- */
 
-void side_files_init(struct side_files *s, struct chores *chores, struct rng *rng,
+void side_files_init(struct side_files *s, struct background_jobs *jobs, struct rng *rng,
                      uint64_t file_bytes)
 {
     *s = (struct side_files){
-        .chores = chores,
+        .jobs = jobs,
         .rng = rng,
         .file_bytes = file_bytes / WAL_PAGE * WAL_PAGE,
         .groups = g_ptr_array_new_with_free_func(g_free),
@@ -44,7 +44,8 @@ void side_files_init(struct side_files *s, struct chores *chores, struct rng *rn
 
 static void close_file(struct side_files *s, struct side_file *f)
 {
-    chores_add(s->chores, &(struct chore){.kind = CHORE_CLOSE, .file = TAKE(f->file)});
+    background_jobs_add(s->jobs,
+                        &(struct background_job){.kind = BACKGROUND_CLOSE, .file = TAKE(f->file)});
 }
 
 static void close_group(struct side_files *s, struct side_group *g)
@@ -54,7 +55,8 @@ static void close_group(struct side_files *s, struct side_group *g)
     if (!g->next)
         return;
     close_file(s, g->next);
-    chores_add(s->chores, &(struct chore){.kind = CHORE_REMOVE, .id = g->next->id});
+    background_jobs_add(s->jobs,
+                        &(struct background_job){.kind = BACKGROUND_REMOVE, .id = g->next->id});
     g_free(TAKE(g->next));
 }
 
@@ -84,15 +86,15 @@ void side_files_want(struct side_files *s, uint32_t gid)
     g->idle = 0;
 }
 
-static void on_made(void *ctx, struct chore *c, int err)
+static void on_made(void *ctx, struct background_job *job, int err)
 {
     struct side_files *s = ctx;
-    struct side_group *g = find_group(s, c->gid);
+    struct side_group *g = find_group(s, job->gid);
     g->making = false;
     s->resting |= err < 0;
     if (err == 0) {
         g->next = g_new(struct side_file, 1);
-        *g->next = (struct side_file){.id = c->id, .gid = c->gid, .file = TAKE(c->file)};
+        *g->next = (struct side_file){.id = job->id, .gid = job->gid, .file = TAKE(job->file)};
     }
     side_files_tend(s);
 }
@@ -102,8 +104,8 @@ static void make_next(struct side_files *s, struct side_group *g)
     if (g->next || g->making || s->resting ||
         (g->current && g->current->bytes < s->file_bytes / NEXT_FROM_PART))
         return;
-    const struct chore c = {
-        .kind = CHORE_MAKE,
+    const struct background_job job = {
+        .kind = BACKGROUND_MAKE,
         .id = rng_next(s->rng) | WAL_SIDE_ID_BIT,
         .gid = g->gid,
         .bytes = s->file_bytes,
@@ -112,7 +114,7 @@ static void make_next(struct side_files *s, struct side_group *g)
         .ctx = s,
     };
     g->making = true;
-    chores_add(s->chores, &c);
+    background_jobs_add(s->jobs, &job);
 }
 
 void side_files_tend(struct side_files *s)

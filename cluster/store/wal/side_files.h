@@ -8,18 +8,18 @@
  * later batch is durable than the last one that wrote to it or freed it: recovery may take the last
  * batch for torn, and then needs the files as they were before it.
  *
- * These functions only add chores; the caller runs them. Threads: the log's.
+ * These functions only add background jobs; the caller runs them. Threads: the log's.
  */
 #pragma once
 
-#include "cluster/store/wal/chores.h"
+#include "cluster/store/wal/background_jobs.h"
 #include "cluster/store/wal/record.h"
 
 /* Calls of side_files_house without a large entry, after which a group's files are closed. */
 #define SIDE_IDLE_CALLS 10
 
 struct side_files {
-    struct chores *chores; /* borrowed, as is rng */
+    struct background_jobs *jobs; /* borrowed, as is rng */
     struct rng *rng;
     uint64_t file_bytes; /* whole pages */
     uint64_t leave;      /* bytes of the disk that no reservation takes */
@@ -31,7 +31,7 @@ struct side_files {
     GQueue used;       /* struct side_file: the current and the closed ones, oldest first */
 };
 
-void side_files_init(struct side_files *s, struct chores *chores, struct rng *rng,
+void side_files_init(struct side_files *s, struct background_jobs *jobs, struct rng *rng,
                      uint64_t file_bytes);
 void side_files_finish(struct side_files *s);
 /* Takes a closed file that a start has found. They must come oldest first. */

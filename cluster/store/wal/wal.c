@@ -103,13 +103,13 @@ int wal_open(struct disk *disk, const char *dir, const struct wal_options *optio
     w->cuts = g_array_new(FALSE, FALSE, sizeof(struct segment_mark));
     segment_pool_init(&w->pool, disk, dir, MAX(segment_bytes, SEGMENT_BYTES_MIN));
     wishes_init(&w->wishes);
-    chores_init(&w->chores, disk, w->pool.dir);
-    side_files_init(&w->sides, &w->chores, w->options.rng,
+    background_jobs_init(&w->jobs, disk, w->pool.dir);
+    side_files_init(&w->sides, &w->jobs, w->options.rng,
                     w->options.side_file_bytes > 0 ? w->options.side_file_bytes
                                                    : SIDE_FILE_BYTES_DEFAULT);
     err = wal_recover(&w->pool, NULL, RECOVER_EXACT, &recovery, &found, msg);
     if (err == 0) {
-        w->archive = archive_open(&w->pool, &w->chores, &found.index,
+        w->archive = archive_open(&w->pool, &w->jobs, &found.index,
                                   recovery.damaged || found.skipped);
         err = open_pool(w, &found, msg);
     }
@@ -140,7 +140,7 @@ void wal_close(struct wal *w)
     if (!w)
         return;
     side_files_finish(&w->sides);
-    chores_finish(&w->chores);
+    background_jobs_finish(&w->jobs);
     wishes_finish(&w->wishes);
     archive_close(w->archive);
     segment_pool_finish(&w->pool);

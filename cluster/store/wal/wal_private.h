@@ -35,7 +35,7 @@ struct wal {
     bool use_side, restates; /* as the owner said last */
     struct wishes wishes;
     struct side_files sides;
-    struct chores chores;
+    struct background_jobs jobs;
 };
 
 /* The records that are sealed and not durable. */

@@ -215,8 +215,8 @@ void wal_tend_sides(struct wal *w)
     side_files_tend(&w->sides);
     for (struct side_file *f; (f = side_files_pop_free(&w->sides)) != NULL;)
         archive_retire_side(w->archive, f, &w->written, w->full);
-    chores_run(&w->chores);
-    w->failed = w->chores.failed;
+    background_jobs_run(&w->jobs);
+    w->failed = w->jobs.failed;
 }
 
 void wal_use_side_files(struct wal *w, bool use)
