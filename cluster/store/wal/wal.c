@@ -102,7 +102,7 @@ int wal_open(struct disk *disk, const char *dir, const struct wal_options *optio
     w->options = options ? *options : (struct wal_options){0};
     w->cuts = g_array_new(FALSE, FALSE, sizeof(struct segment_mark));
     segment_pool_init(&w->pool, disk, dir, MAX(segment_bytes, SEGMENT_BYTES_MIN));
-    wishes_init(&w->wishes);
+    pending_writes_init(&w->pending);
     background_jobs_init(&w->jobs, disk, w->pool.dir);
     side_files_init(&w->sides, &w->jobs, w->options.rng,
                     w->options.side_file_bytes > 0 ? w->options.side_file_bytes
@@ -141,7 +141,7 @@ void wal_close(struct wal *w)
         return;
     side_files_finish(&w->sides);
     background_jobs_finish(&w->jobs);
-    wishes_finish(&w->wishes);
+    pending_writes_finish(&w->pending);
     archive_close(w->archive);
     segment_pool_finish(&w->pool);
     states_finish(&w->queued);
@@ -198,7 +198,7 @@ void wal_hard(struct wal *w, uint32_t gid, uint64_t term, uint32_t vote)
 static void add_with_ranges(struct wal *w, const struct record *r, const struct wal_entry *e)
 {
     const bool split = w->sides.use && !w->joining;
-    wishes_add(&w->wishes, r->gid, e, w->position + wal_sealed_rest(w).n + w->queue.n, split);
+    pending_writes_add(&w->pending, r->gid, e, w->position + wal_sealed_rest(w).n + w->queue.n, split);
     if (!split) {
         add(w, r);
         return;
@@ -277,7 +277,7 @@ void wal_repaired(struct wal *w, uint32_t gid)
 size_t wal_queued_bytes(const struct wal *w)
 {
     const size_t sealed = wal_sealed_rest(w).n;
-    const size_t all = sealed + w->queue.n + (size_t)w->wishes.page_bytes;
-    return w->busy ? all - sealed - (size_t)wishes_page_bytes(&w->wishes, w->position + sealed)
+    const size_t all = sealed + w->queue.n + (size_t)w->pending.page_bytes;
+    return w->busy ? all - sealed - (size_t)pending_writes_page_bytes(&w->pending, w->position + sealed)
                    : all;
 }

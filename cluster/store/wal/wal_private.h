@@ -3,7 +3,7 @@
 #pragma once
 
 #include "cluster/store/wal/archive.h"
-#include "cluster/store/wal/wishes.h"
+#include "cluster/store/wal/pending_writes.h"
 
 struct wal {
     struct segment_pool pool;
@@ -21,7 +21,7 @@ struct wal {
     size_t join_at;     /* which began here in the queue */
     struct enc sealed;  /* records of the submit under way, or of one that met a full disk */
     size_t sealed_done; /* bytes of it that are durable */
-    uint64_t position;  /* (wishes.h) of the first record that is not durable */
+    uint64_t position;  /* (pending_writes.h) of the first record that is not durable */
 
     bool busy;
     size_t batch_bytes; /* of sealed, in the batch that is being synced */
@@ -33,7 +33,7 @@ struct wal {
 
     struct wal_options options;
     bool use_side, restates; /* as the owner said last */
-    struct wishes wishes;
+    struct pending_writes pending;
     struct side_files sides;
     struct background_jobs jobs;
 };

@@ -108,7 +108,7 @@ static bool spare_helps(const struct wal *w)
 {
     const struct segment *oldest = g_queue_peek_head((GQueue *)(uintptr_t)&w->pool.closed);
     uint64_t waiting =
-        wal_group_records_bytes(w) + wal_sealed_rest(w).n + w->queue.n + w->wishes.page_bytes;
+        wal_group_records_bytes(w) + wal_sealed_rest(w).n + w->queue.n + w->pending.page_bytes;
     return w->pool.spare && w->pool.ready.length == 0 && oldest &&
            batch_length(waiting) <= w->pool.segment_bytes && !will_be_needed(w, oldest);
 }

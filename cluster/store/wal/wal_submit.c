@@ -14,7 +14,7 @@ static size_t batch_prefix(const struct wal *w, struct bytes rest)
 {
     uint64_t heads = sizeof(struct wal_batch_head) + wal_group_records_bytes(w);
     uint64_t most = w->pool.segment_bytes > heads ? w->pool.segment_bytes - heads : 0;
-    if (rest.n + w->wishes.page_bytes <= most)
+    if (rest.n + w->pending.page_bytes <= most)
         return rest.n;
     size_t n = 0, end = 0; /* end: where the batch may */
     uint64_t page_bytes = 0;
@@ -159,7 +159,7 @@ static void on_synced(void *arg, int err)
         w->sealed_done += w->batch_bytes;
         w->position += w->batch_bytes;
         cut_older(w);
-        wishes_done(&w->wishes, &w->options);
+        pending_writes_done(&w->pending, &w->options);
         side_files_durable(&w->sides, w->number - 1, &w->written);
     }
     submit_next(w);
@@ -176,12 +176,12 @@ static bool may_use_sides(const struct segment *s)
 static void write_batch(struct wal *w, size_t n)
 {
     struct segment *s = w->pool.current;
-    struct wishes *q = &w->wishes;
+    struct pending_writes *q = &w->pending;
     uint8_t *records = w->sealed.p + w->sealed_done;
     w->batch_bytes = n;
     if (s->used == 0)
         s->version = w->version;
-    wishes_plan(q, may_use_sides(s) ? &w->sides : NULL, records, n, w->position);
+    pending_writes_plan(q, may_use_sides(s) ? &w->sides : NULL, records, n, w->position);
     w->sides.writing = q->n_writes > 0;
     w->syncs = 1 + q->n_writes;
     for (unsigned i = 0; i < q->n_writes; i++) {
@@ -189,7 +189,7 @@ static void write_batch(struct wal *w, size_t n)
         disk_write_synced(side->file->file, (const void *)side->pages->data, (int)side->pages->len,
                           side->offset, on_synced, w);
     }
-    records = wishes_fill(q, records, &n, w->position);
+    records = pending_writes_fill(q, records, &n, w->position);
     int err = w->failed < 0 ? w->failed : write_segment(w, records, n);
     if (err < 0)
         on_synced(w, err);
@@ -233,7 +233,7 @@ static void submit_next(struct wal *w)
         return;
     }
     const size_t n = batch_prefix(w, wal_sealed_rest(w));
-    const uint64_t whole = n + wishes_page_bytes(&w->wishes, w->position + n);
+    const uint64_t whole = n + pending_writes_page_bytes(&w->pending, w->position + n);
     int err =
         must_roll(w, whole) ? wal_roll(w, batch_length(wal_group_records_bytes(w) + whole)) : 0;
     if (err == 0) {

@@ -2,7 +2,7 @@
 /* Side files: when the log writes to them, their room, and when it lets go of them. */
 #include "tests/unit/store/wal/fake_log.h"
 
-#include "cluster/store/wal/wishes.h"
+#include "cluster/store/wal/pending_writes.h"
 
 static uint32_t version_of(struct log *l, uint64_t seq)
 {

@@ -1,32 +1,32 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cluster/store/wal/wishes.h"
+#include "cluster/store/wal/pending_writes.h"
 
-struct wish {
+struct pending_write {
     struct wal_placement placement;
     uint64_t position;
     struct buf *data;    /* a reference; NULL: its record is whole */
     uint64_t page_bytes; /* that its record lacks */
 };
 
-static struct wish *wish_at(const struct wishes *q, guint i)
+static struct pending_write *pending_at(const struct pending_writes *q, guint i)
 {
-    return &g_array_index(q->all, struct wish, i);
+    return &g_array_index(q->all, struct pending_write, i);
 }
 
-static void wish_finish(gpointer p)
+static void pending_finish(gpointer p)
 {
-    buf_unref(((struct wish *)p)->data);
+    buf_unref(((struct pending_write *)p)->data);
 }
 
-void wishes_init(struct wishes *q)
+void pending_writes_init(struct pending_writes *q)
 {
-    *q = (struct wishes){.all = g_array_new(FALSE, FALSE, sizeof(struct wish))};
-    g_array_set_clear_func(q->all, wish_finish);
+    *q = (struct pending_writes){.all = g_array_new(FALSE, FALSE, sizeof(struct pending_write))};
+    g_array_set_clear_func(q->all, pending_finish);
     for (unsigned i = 0; i < SIDE_WRITES_MAX; i++)
         q->writes[i].pages = g_array_new(FALSE, FALSE, sizeof(struct iovec));
 }
 
-void wishes_finish(struct wishes *q)
+void pending_writes_finish(struct pending_writes *q)
 {
     g_array_free(q->all, TRUE);
     for (unsigned i = 0; i < SIDE_WRITES_MAX; i++)
@@ -34,11 +34,11 @@ void wishes_finish(struct wishes *q)
     enc_finish(&q->copy);
 }
 
-void wishes_add(struct wishes *q, uint32_t gid, const struct wal_entry *e, uint64_t position,
-                bool split)
+void pending_writes_add(struct pending_writes *q, uint32_t gid, const struct wal_entry *e,
+                        uint64_t position, bool split)
 {
     const uint64_t page_bytes = split_page_bytes(e);
-    const struct wish w = {
+    const struct pending_write w = {
         .placement = {.gid = gid, .index = e->index, .term = e->term},
         .position = position,
         .data = split ? buf_ref(e->data) : NULL,
@@ -48,18 +48,18 @@ void wishes_add(struct wishes *q, uint32_t gid, const struct wal_entry *e, uint6
     q->page_bytes += w.page_bytes;
 }
 
-uint64_t wishes_page_bytes(const struct wishes *q, uint64_t end)
+uint64_t pending_writes_page_bytes(const struct pending_writes *q, uint64_t end)
 {
     uint64_t sum = 0;
-    for (guint i = 0; i < q->all->len && wish_at(q, i)->position < end; i++)
-        sum += wish_at(q, i)->page_bytes;
+    for (guint i = 0; i < q->all->len && pending_at(q, i)->position < end; i++)
+        sum += pending_at(q, i)->page_bytes;
     return sum;
 }
 
 /* --- one batch -------------------------------------------------------------------------------- */
 
-/* The wish's record, among the n bytes of records at `position`. */
-static struct record record_of(const struct wish *w, const uint8_t *records, size_t n,
+/* The record of a pending write, among the n bytes of records at `position`. */
+static struct record record_of(const struct pending_write *w, const uint8_t *records, size_t n,
                                uint64_t position)
 {
     const size_t at = (size_t)(w->position - position);
@@ -70,13 +70,14 @@ static struct record record_of(const struct wish *w, const uint8_t *records, siz
     return r;
 }
 
-static bool may_be_placed(const struct wish *w, const struct side_files *files)
+static bool may_be_placed(const struct pending_write *w, const struct side_files *files)
 {
     return w->data && w->page_bytes <= files->file_bytes;
 }
 
 /* The write of a group, which is begun if need be. NULL: the group has none in this batch. */
-static struct side_write *write_for(struct wishes *q, struct side_files *files, uint32_t gid)
+static struct side_write *write_for(struct pending_writes *q, struct side_files *files,
+                                    uint32_t gid)
 {
     for (unsigned i = 0; i < q->n_writes; i++)
         if (q->writes[i].file->gid == gid)
@@ -85,8 +86,8 @@ static struct side_write *write_for(struct wishes *q, struct side_files *files, 
         return NULL;
     uint64_t bytes = 0;
     for (guint i = 0; i < q->n_batched; i++)
-        if (wish_at(q, i)->placement.gid == gid && may_be_placed(wish_at(q, i), files))
-            bytes += wish_at(q, i)->page_bytes;
+        if (pending_at(q, i)->placement.gid == gid && may_be_placed(pending_at(q, i), files))
+            bytes += pending_at(q, i)->page_bytes;
     struct side_write *w = &q->writes[q->n_writes];
     w->file = side_files_take(files, gid, bytes);
     if (!w->file)
@@ -96,7 +97,8 @@ static struct side_write *write_for(struct wishes *q, struct side_files *files, 
     return w;
 }
 
-static void place(struct wishes *q, struct side_files *files, struct wish *w, struct bytes stored)
+static void place(struct pending_writes *q, struct side_files *files, struct pending_write *w,
+                  struct bytes stored)
 {
     struct side_write *to = write_for(q, files, w->placement.gid);
     if (!to || to->file->bytes + w->page_bytes > files->file_bytes)
@@ -111,20 +113,20 @@ static void place(struct wishes *q, struct side_files *files, struct wish *w, st
         g_array_append_val(to->pages, pages);
 }
 
-void wishes_plan(struct wishes *q, struct side_files *files, const uint8_t *records, size_t n,
-                 uint64_t position)
+void pending_writes_plan(struct pending_writes *q, struct side_files *files, const uint8_t *records,
+                         size_t n, uint64_t position)
 {
     ASSERT(q->n_batched == 0 && q->n_writes == 0);
-    while (q->n_batched < q->all->len && wish_at(q, q->n_batched)->position < position + n)
+    while (q->n_batched < q->all->len && pending_at(q, q->n_batched)->position < position + n)
         q->n_batched++;
     for (guint i = 0; files && i < q->n_batched; i++) {
-        struct wish *w = wish_at(q, i);
+        struct pending_write *w = pending_at(q, i);
         if (may_be_placed(w, files))
             place(q, files, w, record_of(w, records, n, position).data);
     }
 }
 
-static void set_place(const struct wish *w, struct bytes stored)
+static void set_place(const struct pending_write *w, struct bytes stored)
 {
     struct split_place place = {
         .file = w->placement.file,
@@ -137,11 +139,12 @@ static void set_place(const struct wish *w, struct bytes stored)
     split_set_place((uint8_t *)(uintptr_t)stored.p, &place);
 }
 
-uint8_t *wishes_fill(struct wishes *q, uint8_t *records, size_t *n, uint64_t position)
+uint8_t *pending_writes_fill(struct pending_writes *q, uint8_t *records, size_t *n,
+                             uint64_t position)
 {
     size_t copied = 0; /* of `records` */
     for (guint i = 0; i < q->n_batched; i++) {
-        const struct wish *w = wish_at(q, i);
+        const struct pending_write *w = pending_at(q, i);
         if (!w->data)
             continue;
         struct record r = record_of(w, records, *n, position);
@@ -163,14 +166,14 @@ uint8_t *wishes_fill(struct wishes *q, uint8_t *records, size_t *n, uint64_t pos
     return q->copy.p;
 }
 
-void wishes_done(struct wishes *q, const struct wal_options *options)
+void pending_writes_done(struct pending_writes *q, const struct wal_options *options)
 {
     if (q->n_batched == 0)
         return;
     for (guint i = 0; i < q->n_batched; i++) {
-        q->page_bytes -= wish_at(q, i)->page_bytes;
+        q->page_bytes -= pending_at(q, i)->page_bytes;
         if (options->placed)
-            options->placed(options->arg, &wish_at(q, i)->placement);
+            options->placed(options->arg, &pending_at(q, i)->placement);
     }
     g_array_remove_range(q->all, 0, q->n_batched);
     q->n_batched = q->n_writes = 0;
