@@ -19,7 +19,7 @@
 #include "cluster/base/log.h"
 #include "fs/fuse/restart/child.h"
 #include "fs/fuse/restart/command.h"
-#include "fs/fuse/restart/holdings.h"
+#include "fs/fuse/restart/resources.h"
 
 #define STABLE_NS  UINT64_C(10000000000) /* a server that lives longer ends a series of crashes */
 #define CHECK_MS   15000
@@ -38,7 +38,7 @@ enum phase {
 };
 
 struct holder {
-    struct holdings held;
+    struct resources held;
     char **argv;
     char *installed; /* the path of the program */
     int program;     /* that has served last, and so is started after a crash */
@@ -142,7 +142,7 @@ static void on_deadline(struct holder *h)
 static void on_mount(struct holder *h, uint32_t certificate)
 {
     h->held.told.type = IPC_MOUNTED;
-    if (holdings_mount(&h->held, certificate, &h->failure) == 0)
+    if (resources_mount(&h->held, certificate, &h->failure) == 0)
         ipc_send(h->server.socket, &h->held.told);
     else
         (void)shutdown(h->server.socket, SHUT_WR);
@@ -150,7 +150,7 @@ static void on_mount(struct holder *h, uint32_t certificate)
 
 static void on_ready(struct holder *h)
 {
-    if (h->phase == MOUNTING && holdings_announce(&h->held, &h->failure) < 0) {
+    if (h->phase == MOUNTING && resources_announce(&h->held, &h->failure) < 0) {
         child_signal(&h->server, SIGTERM);
         return;
     }
@@ -189,9 +189,9 @@ static void on_message(struct holder *h, const struct ipc_message *m)
         break;
     case IPC_UNMOUNT:
         h->phase = STOPPING;
-        h->expects_signal = !h->ending_signal && holdings_are_connected(&h->held);
+        h->expects_signal = !h->ending_signal && resources_are_connected(&h->held);
         give_up_upgrade(h, "the mount is ending");
-        holdings_release(&h->held, true);
+        resources_release(&h->held, true);
         break;
     default: /* of a later release */
         break;
@@ -222,7 +222,7 @@ static bool note_crash(struct holder *h)
     /* One that has never served may have been slow to fail. */
     if (h->phase == SERVING && clock_mono_ns() - c->started_ns > STABLE_NS)
         h->quick_crashes = 0;
-    if (h->ending_signal || guard_is_awake(&h->held.guard) || !holdings_are_connected(&h->held))
+    if (h->ending_signal || guard_is_awake(&h->held.guard) || !resources_are_connected(&h->held))
         return false;
     if (falls_back || ++h->quick_crashes < h->held.options->max_crashes)
         return true;
@@ -363,14 +363,14 @@ int holder_main(struct options *o, struct fuse_args *args, char **argv)
                        .checker.socket = -1,
                        .requester = -1};
 
-    if (holdings_init(&h.held, o, args, &h.failure) == 0 && start_first(&h) == 0)
+    if (resources_init(&h.held, o, args, &h.failure) == 0 && start_first(&h) == 0)
         while (step(&h))
             ;
-    holdings_release(&h.held, !h.mounted || h.ending_signal);
+    resources_release(&h.held, !h.mounted || h.ending_signal);
     child_await(&h.server, -1);
     if (!h.mounted)
-        holdings_report_failure(&h.held, h.failure.text[0] ? h.failure.text
-                                                           : "exited before it was mounted");
+        resources_report_failure(&h.held, h.failure.text[0] ? h.failure.text
+                                                            : "exited before it was mounted");
     if (WIFSIGNALED(h.server.status))
         die_of(WTERMSIG(h.server.status));
     return h.mounted && h.phase == STOPPING ? WEXITSTATUS(h.server.status) : 1;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * holdings.h - what a holder owns: the mount, the log, the lock of a private store and the file of the saved state.
+ * resources.h - what a holder owns: the mount, the log, the lock of a private store and the file of the saved state.
  *
  * Call the functions in their order. Errors are one line for the user in msg.
  * Errors are the codes of err.h.
@@ -11,7 +11,7 @@
 #include "fs/fuse/restart/guard.h"
 #include "fs/fuse/restart/ipc.h"
 
-struct holdings {
+struct resources {
     struct options *options; /* borrowed, like args */
     struct fuse_args *args;
     struct ipc_message told;      /* what each server gets */
@@ -23,13 +23,13 @@ struct holdings {
 };
 
 /* Checks the mount point and goes to the background, unless it shall stay. The descriptors stay open until exit. */
-NODISCARD int holdings_init(struct holdings *h, struct options *o, struct fuse_args *args,
-                            struct errmsg *msg);
-NODISCARD int holdings_mount(struct holdings *h, uint32_t certificate, struct errmsg *msg);
+NODISCARD int resources_init(struct resources *res, struct options *o, struct fuse_args *args,
+                             struct errmsg *msg);
+NODISCARD int resources_mount(struct resources *res, uint32_t certificate, struct errmsg *msg);
 /* When INIT is answered: completes the mount, and tells the user. */
-NODISCARD int holdings_announce(struct holdings *h, struct errmsg *msg);
-void holdings_report_failure(const struct holdings *h, const char *why); /* instead */
+NODISCARD int resources_announce(struct resources *res, struct errmsg *msg);
+void resources_report_failure(const struct resources *res, const char *why); /* instead */
 /* False once the kernel has ended the connection. */
-bool holdings_are_connected(const struct holdings *h);
+bool resources_are_connected(const struct resources *res);
 /* Closes the device, if it is open. Without `unmount` programs get ENOTCONN from then on. */
-void holdings_release(struct holdings *h, bool unmount);
+void resources_release(struct resources *res, bool unmount);
