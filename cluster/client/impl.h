@@ -97,7 +97,7 @@ struct client_node {
     _Atomic uint64_t transfer_ns; /* when a large call that takes long was last seen to move */
 };
 
-struct ear; /* listen.c */
+struct listen_thread; /* listen.c */
 struct client_group {
     uint32_t gid;
     uint32_t leader;     /* atomic: node id, 0 unknown */
@@ -105,7 +105,7 @@ struct client_group {
     uint64_t voters;     /* atomic: as last heard then, a bit for each of client.nodes; 0 unknown */
     uint64_t without; /* atomic, see closest_node.c: nodes that have no replica, a bit for each */
     uint64_t without_ns; /* atomic: until then */
-    struct ear *ear;     /* atomic; NULL: it was not asked for promises */
+    struct listen_thread *listen_thread; /* atomic; NULL: it was not asked for promises */
     uint64_t asked_ns;   /* atomic: when it was last asked for one */
 };
 

@@ -9,13 +9,13 @@ static struct {
     pthread_mutex_t lock;
     GString *said; /* what the listener was told, in a line each */
     uint64_t until_ns;
-} ear = {.lock = PTHREAD_MUTEX_INITIALIZER};
+} received = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 static void say(const char *what, uint32_t gid, uint64_t n)
 {
-    pthread_mutex_lock(&ear.lock);
-    g_string_append_printf(ear.said, "%s %u %llu\n", what, gid, (unsigned long long)n);
-    pthread_mutex_unlock(&ear.lock);
+    pthread_mutex_lock(&received.lock);
+    g_string_append_printf(received.said, "%s %u %llu\n", what, gid, (unsigned long long)n);
+    pthread_mutex_unlock(&received.lock);
 }
 
 static void on_forget(void *ctx UNUSED, uint32_t gid)
@@ -31,23 +31,23 @@ static void on_recall(void *ctx UNUSED, struct bytes key)
 
 static void on_lease(void *ctx UNUSED, struct promise p, uint64_t until_ns)
 {
-    __atomic_store_n(&ear.until_ns, until_ns, __ATOMIC_RELEASE);
+    __atomic_store_n(&received.until_ns, until_ns, __ATOMIC_RELEASE);
     say("lease", p.gid, p.term);
 }
 
 static bool heard(const char *what)
 {
-    pthread_mutex_lock(&ear.lock);
-    bool same = strcmp(ear.said->str, what) == 0;
-    pthread_mutex_unlock(&ear.lock);
+    pthread_mutex_lock(&received.lock);
+    bool same = strcmp(received.said->str, what) == 0;
+    pthread_mutex_unlock(&received.lock);
     return same;
 }
 
 static void hear_anew(void)
 {
-    pthread_mutex_lock(&ear.lock);
-    g_string_truncate(ear.said, 0);
-    pthread_mutex_unlock(&ear.lock);
+    pthread_mutex_lock(&received.lock);
+    g_string_truncate(received.said, 0);
+    pthread_mutex_unlock(&received.lock);
 }
 
 static int start(struct fake *fake, unsigned level)
@@ -57,7 +57,7 @@ static int start(struct fake *fake, unsigned level)
     struct client_options o = {.conf = fake_conf(fake), .name = "a test", .listener = &listener};
     struct errmsg msg;
     x = (struct fixture){.fake = fake};
-    ear.said = g_string_new(NULL);
+    received.said = g_string_new(NULL);
     for (uint32_t node = 1; node <= 3; node++)
         fake_level(fake, node, LEVEL_NEWEST, level);
     T_OK_MSG(client_create(&o, &x.client, &msg), &msg);
@@ -93,7 +93,7 @@ static int set_up_old(void **state UNUSED)
 static int end(void **state UNUSED)
 {
     fixture_finish(&x);
-    g_string_free(TAKE(ear.said), TRUE);
+    g_string_free(TAKE(received.said), TRUE);
     return 0;
 }
 
@@ -211,7 +211,7 @@ TEST_WITH(nobody_listens_in_a_cluster_of_level_1, set_up_old, end)
     assert_int_equal(promised_term(), 0);
     T_OK(put_key(x.client, 0, NULL));
     assert_int_equal(promised_term(), 0);
-    assert_null(x.client->groups[0].ear);
+    assert_null(x.client->groups[0].listen_thread);
 }
 
 /* --- what the listener hears ------------------------------------------------------------------ */
@@ -219,10 +219,11 @@ TEST_WITH(nobody_listens_in_a_cluster_of_level_1, set_up_old, end)
 TEST_WITH(a_lease_counts_from_the_sending, set_up, end)
 {
     begin();
-    uint64_t parked_ns = clock_boot_ns(), before = __atomic_load_n(&ear.until_ns, __ATOMIC_ACQUIRE);
+    uint64_t parked_ns = clock_boot_ns(),
+             before = __atomic_load_n(&received.until_ns, __ATOMIC_ACQUIRE);
     fake_renew(x.fake, 0);
     T_EVENTUALLY(heard("lease 0 5\n"));
-    uint64_t until_ns = __atomic_load_n(&ear.until_ns, __ATOMIC_ACQUIRE);
+    uint64_t until_ns = __atomic_load_n(&received.until_ns, __ATOMIC_ACQUIRE);
     assert_true(until_ns > before);
     assert_true(until_ns <= parked_ns + LISTEN_LEASE_NS);
 }
