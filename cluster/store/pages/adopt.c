@@ -3,8 +3,8 @@
  * adopt.c - gives a store that has arrived without page files the local ones (arrival.h).
  *
  * Replicas have the same pages in different places, so the maps that have arrived are rewritten. A page
- * is *homeless* while its place is in a file that the store lacks. First the old store's map of the same
- * key is asked where it is. The pages that are still homeless, and those of local files that have no
+ * is *unlocated* while its place is in a file that the store lacks. First the old store's map of the same
+ * key is asked where it is. The pages that are still unlocated, and those of local files that have no
  * readable maps, are then sorted by checksum and joined. Among so many pairs two different pages may have
  * the same checksum, so a match of the join counts only if its place confirms it.
  */
@@ -39,7 +39,7 @@ struct spare_page {
     struct local_place place;
 };
 
-struct homeless_page {
+struct unlocated_page {
     uint8_t checksum[8];
     struct value_page page;
 };
@@ -54,7 +54,7 @@ struct adoption {
     struct arrival *arrival;
     GPtrArray *files;   /* struct local_file */
     GHashTable *of_old; /* &id -> those of them that are the open old store's */
-    struct page_sorter *spare, *homeless, *matches;
+    struct page_sorter *spare, *unlocated, *matches;
     uint64_t n_adopted;
 };
 
@@ -150,7 +150,7 @@ static void take_place(struct adoption *ad, struct local_file *f, uint32_t at, s
 /* --- under the same key ----------------------------------------------------------------------- */
 
 /* A bad page keeps its place, since pages_verify may have a use for the bad copy. */
-static bool is_homeless(const struct pages *p, const struct page *page)
+static bool is_unlocated(const struct pages *p, const struct page *page)
 {
     const struct page_file *f = page->is_bad ? NULL : file_find(p, page->place.file);
     return f && f->is_short;
@@ -177,7 +177,7 @@ static bool take_old_places(struct adoption *ad, struct page_map *m, const struc
     for (unsigned i = 0; i < pages_for(MIN(old->size, m->size)); i++) {
         const struct page *own = &old->pages[i];
         struct page *page = &m->pages[i];
-        if (is_homeless(ad->arrival->store, page) && !own->is_bad &&
+        if (is_unlocated(ad->arrival->store, page) && !own->is_bad &&
             own->checksum == page->checksum)
             take_place(ad, g_hash_table_lookup(ad->of_old, &own->place.file), own->place.page,
                        page);
@@ -311,46 +311,46 @@ static int add_spare_pages(struct adoption *ad, uint32_t index)
 
 /* --- by checksum ------------------------------------------------------------------------------ */
 
-static int add_homeless_value(struct adoption *ad, uint64_t file, struct bytes key)
+static int add_unlocated_value(struct adoption *ad, uint64_t file, struct bytes key)
 {
     CLEANUP(arena_finish) struct arena a = {0};
-    struct homeless_page homeless;
+    struct unlocated_page unlocated;
     struct page_map m;
     int err = read_map(&(struct reading){.pages = ad->arrival->store, .arena = &a}, key, &m);
     if (err < 0)
         return err == -ERR_NOT_FOUND ? 0 : err;
-    memcpy(homeless.page.key, key.p, key.n);
+    memcpy(unlocated.page.key, key.p, key.n);
     for (unsigned i = 0; err == 0 && i < pages_for(m.size); i++) {
-        put_be64(homeless.checksum, m.pages[i].checksum);
-        homeless.page.number = (uint8_t)i;
+        put_be64(unlocated.checksum, m.pages[i].checksum);
+        unlocated.page.number = (uint8_t)i;
         if (m.pages[i].place.file == file && !m.pages[i].is_bad)
-            err = page_sorter_add(ad->homeless, &homeless);
+            err = page_sorter_add(ad->unlocated, &unlocated);
     }
     return err;
 }
 
-static int add_homeless_pages(struct adoption *ad, uint64_t file, const GArray *keys)
+static int add_unlocated_pages(struct adoption *ad, uint64_t file, const GArray *keys)
 {
     int err = 0;
     for (guint i = 0; err == 0 && i < keys->len; i++)
         err = ad->arrival->cancel ? -ERR_CANCELED
-                                  : add_homeless_value(ad, file, file_key_at(keys, i));
+                                  : add_unlocated_value(ad, file, file_key_at(keys, i));
     return err;
 }
 
 static int join(struct adoption *ad)
 {
     struct spare_page spare;
-    struct homeless_page homeless;
+    struct unlocated_page unlocated;
     for (int order = 0, more = 1;;) {
         if (order <= 0)
             more = page_sorter_next(ad->spare, &spare);
         if (order >= 0 && more > 0)
-            more = page_sorter_next(ad->homeless, &homeless);
+            more = page_sorter_next(ad->unlocated, &unlocated);
         if (more <= 0 || ad->arrival->cancel)
             return more <= 0 ? more : -ERR_CANCELED;
-        order = memcmp(spare.checksum, homeless.checksum, sizeof(spare.checksum));
-        struct match match = {homeless.page, spare.place};
+        order = memcmp(spare.checksum, unlocated.checksum, sizeof(spare.checksum));
+        struct match match = {unlocated.page, spare.place};
         memcpy(match.checksum, spare.checksum, sizeof(match.checksum));
         int err = order == 0 ? page_sorter_add(ad->matches, &match) : 0;
         if (err < 0)
@@ -428,16 +428,16 @@ static int adopt_by_checksum(struct adoption *ad)
     struct match next;
     int result = 0;
     ad->spare = create_sorter(a->store, "spare.sort", sizeof(struct spare_page));
-    ad->homeless = create_sorter(a->store, "homeless.sort", sizeof(struct homeless_page));
+    ad->unlocated = create_sorter(a->store, "homeless.sort", sizeof(struct unlocated_page));
     ad->matches = create_sorter(a->store, "matches.sort", sizeof(struct match));
     for (guint i = 0; result == 0 && i < ad->files->len; i++)
         result = a->cancel ? -ERR_CANCELED : add_spare_pages(ad, i);
     if (result == 0 && page_sorter_count(ad->spare) > 0)
-        result = walk_missing(ad, add_homeless_pages);
+        result = walk_missing(ad, add_unlocated_pages);
     if (result == 0)
         result = join(ad);
     page_sorter_destroy(TAKE(ad->spare));
-    page_sorter_destroy(TAKE(ad->homeless));
+    page_sorter_destroy(TAKE(ad->unlocated));
     if (result == 0)
         result = page_sorter_next(ad->matches, &next);
     while (result > 0)
