@@ -155,7 +155,7 @@ int damage_read_failed(struct group *g, int err)
     if (!damage_shows(err))
         return err;
     damage_found(g, err, "a read");
-    return !group_is_leader(g) || refill_expects_heir(g) ? -ERR_BUSY : err;
+    return !group_is_leader(g) || refill_expects_transferee(g) ? -ERR_BUSY : err;
 }
 
 void damage_halt(struct group *g, int err, const char *what)

@@ -109,15 +109,15 @@ static bool awaits_disk(const struct group *g)
 
 /* --- leading ---------------------------------------------------------------------------------- */
 
-static bool has_sound_heir(const struct group *g)
+static bool has_sound_transferee(const struct group *g)
 {
-    const raft_id heir = fitness_better_successor(g);
-    return heir != RAFT_NONE && !refill_is_asking(g, heir);
+    const raft_id transferee = fitness_better_successor(g);
+    return transferee != RAFT_NONE && !refill_is_asking(g, transferee);
 }
 
 /* Whether another voter could take over. A voter that needs a state transfer does not count,
  * because it would wait for that in vain. */
-bool refill_expects_heir(const struct group *g)
+bool refill_expects_transferee(const struct group *g)
 {
     struct raft_progress_view view[RAFT_MEMBERS_MAX];
     unsigned count = raft_get_progress(g->raft, view, ARRAY_LEN(view));
@@ -158,8 +158,8 @@ static bool may_choose(const struct group *g)
     if (!group_is_damaged(g) || g->starting || g->rebuild || g->refill->sender != RAFT_NONE ||
         !space_for_flush(g->node) || transfer_room_waits(g) || awaits_disk(g))
         return false;
-    return group_is_halted(g) ||
-           (!group_is_paused(g) && g->node->now >= g->refill->calm_until && !has_sound_heir(g));
+    return group_is_halted(g) || (!group_is_paused(g) && g->node->now >= g->refill->calm_until &&
+                                  !has_sound_transferee(g));
 }
 
 static void choose(struct group *g, raft_id sender, bool verified)

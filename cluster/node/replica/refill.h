@@ -50,7 +50,7 @@ void refill_await_disk(struct group *g);
 /* `g` takes the place of `old`, and remembers what was tried. */
 void refill_inherit(struct group *g, const struct group *old);
 /* Is this leader in contact with a sound voter, to which it can hand over sooner or later? */
-bool refill_expects_heir(const struct group *g);
+bool refill_expects_transferee(const struct group *g);
 /* The member whose state the replica waits for; RAFT_NONE: none. */
 raft_id refill_sender(const struct group *g);
 /* That state failed to verify. The transfer is over. */

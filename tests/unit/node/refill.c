@@ -392,7 +392,7 @@ TEST(a_leader_that_cannot_read_hands_over)
     assert_all_whole(s);
 }
 
-TEST(a_leader_without_a_sound_heir_gives_an_error_for_what_it_cannot_read)
+TEST(a_leader_without_a_sound_transferee_gives_an_error_for_what_it_cannot_read)
 {
     struct scene *s = three();
     cluster_kill(s->c, s->b);
