@@ -330,20 +330,20 @@ static int carry_items(struct update *u)
 
 static int pass_on_items(struct update *u)
 {
-    g_autoptr(GArray) heirs = g_array_new(FALSE, FALSE, sizeof(struct heir));
+    g_autoptr(GArray) targets = g_array_new(FALSE, FALSE, sizeof(struct target_task));
     struct task_record *created = arena_array(&u->c->arena, u->tasks - u->n_maps, sizeof *created);
     for (uint32_t t = 0; t < u->tasks; t++) {
         struct task_record *old = t < u->n_maps ? &u->maps[t].rec : created++;
-        struct heir h = {old};
+        struct target_task target = {old};
         old->index = t;
         if (u->from[t])
-            h.splits = splits_of(&u->p, u->from[t] - 1, &h.n_splits);
+            target.splits = splits_of(&u->p, u->from[t] - 1, &target.n_splits);
         if (has_changed(u, t))
-            g_array_append_val(heirs, h);
+            g_array_append_val(targets, target);
     }
     const struct inheritance x = {u->c,   u->j,       u->found->volume,
                                   u->who, u->retries, u->carry ? u->carry->items : NULL};
-    return inherit_items(&x, (const struct heir *)(void *)heirs->data, heirs->len);
+    return inherit_items(&x, (const struct target_task *)(void *)targets->data, targets->len);
 }
 
 /* Finished reduce tasks are left alone. They run again later if their input turns out to have

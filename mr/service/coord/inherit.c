@@ -14,7 +14,7 @@ struct estate {
     struct arena arena;
     struct journal *all;
     GHashTable *by_path; /* item_key.path as struct bytes -> GPtrArray of entries; only for lines */
-    struct enc share;    /* of the present heir */
+    struct enc share;    /* of the current target task */
     struct txn txn;
     size_t txn_rows, txn_bytes;
 };
@@ -109,16 +109,16 @@ static int pass_on_lines(struct estate *e, const struct split_record *s)
     return no < 0 ? err_from_errno(-no) : 0;
 }
 
-static int find_share(struct estate *e, const struct heir *h)
+static int find_share(struct estate *e, const struct target_task *target)
 {
     int rc = 0;
     enc_reset(&e->share);
-    for (uint32_t i = 0; i < h->n_splits && rc == 0; i++) {
+    for (uint32_t i = 0; i < target->n_splits && rc == 0; i++) {
         if (e->x->j->spec->each == EACH_LINE) {
-            rc = pass_on_lines(e, &h->splits[i]);
+            rc = pass_on_lines(e, &target->splits[i]);
             continue;
         }
-        const struct item_key key = item_key_of_file(&h->splits[i]);
+        const struct item_key key = item_key_of_file(&target->splits[i]);
         pass_on(e, &key);
     }
     return rc;
@@ -163,7 +163,7 @@ static int store_share(struct estate *e, const struct task_record *t)
     return rc;
 }
 
-int inherit_items(const struct inheritance *x, const struct heir *heirs, size_t n)
+int inherit_items(const struct inheritance *x, const struct target_task *targets, size_t n)
 {
     struct journal *all CLEANUP(journal_destroy) = journal_create();
     g_autoptr(GHashTable) by_path =
@@ -172,7 +172,7 @@ int inherit_items(const struct inheritance *x, const struct heir *heirs, size_t 
         __attribute__((cleanup(estate_finish))) = {.x = x, .all = all, .by_path = by_path};
     int rc = 0;
     for (size_t i = 0; i < n && rc == 0; i++)
-        rc = journal_rows_load(&x->c->state, &e.arena, x->j->name, x->j->rec.epoch, heirs[i].old,
+        rc = journal_rows_load(&x->c->state, &e.arena, x->j->name, x->j->rec.epoch, targets[i].old,
                                all);
     for (guint i = 0; x->carried && i < x->carried->len; i++) {
         const struct finished_file *f = &g_array_index(x->carried, struct finished_file, i);
@@ -182,9 +182,9 @@ int inherit_items(const struct inheritance *x, const struct heir *heirs, size_t 
     if (x->j->spec->each == EACH_LINE)
         index_paths(&e);
     for (size_t i = 0; i < n && rc == 0 && all->entries->len; i++) {
-        rc = find_share(&e, &heirs[i]);
+        rc = find_share(&e, &targets[i]);
         if (rc == 0)
-            rc = store_share(&e, heirs[i].old);
+            rc = store_share(&e, targets[i].old);
     }
     return rc < 0 ? rc : flush(&e);
 }

@@ -12,7 +12,7 @@
 #include "mr/service/coord/coord_impl.h"
 
 /* A task that is about to be restarted or created. */
-struct heir {
+struct target_task {
     const struct task_record *old;     /* as it is stored; empty but for its index, if it is new */
     const struct split_record *splits; /* its new input */
     uint32_t n_splits;
@@ -28,7 +28,8 @@ struct inheritance {
 };
 
 /* Must precede the change of the tasks' records, and may be repeated. Each write compares the job's version. */
-NODISCARD int inherit_items(const struct inheritance *x, const struct heir *heirs, size_t n);
+NODISCARD int inherit_items(const struct inheritance *x, const struct target_task *targets,
+                            size_t n);
 /* Restarts a finished task in memory, after passing its items on to itself. dropped: a set of inodes, the files that
  * the items lose; or NULL. */
 NODISCARD int inherit_and_restart(struct coord *c, const struct coord_job *j, struct state_task *t,
