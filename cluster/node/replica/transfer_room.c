@@ -19,10 +19,11 @@
 #define RETRY_PART      10 /* of its time, at most, a replica spends on transfers that do not fit */
 #define VERIFY_AGAIN_MS 10000
 #define MARGIN_PART     64 /* of a state, for what is written while it is sent */
-/* A leader with damage never ends its verification, so a turn lasts this long, plus the time to read the
- * store at this rate. */
-#define TURN_MS          600000
-#define TURN_BYTES_PER_S MIB(10)
+/* The replicas of a node offer their stores one at a time, each in a time slot. A leader with damage
+ * never ends its verification, so a slot lasts at most this long, plus the time to read the store at
+ * this rate. */
+#define TIME_SLOT_MS          600000
+#define TIME_SLOT_BYTES_PER_S MIB(10)
 
 /* All times are ticks. */
 struct transfer_room {
@@ -34,8 +35,9 @@ struct transfer_room {
     uint64_t verdict_until;
     bool has_removed;
     unsigned failed_writes; /* attempts in a row that met ENOSPC although they seemed to fit */
-    /* The replicas with higher gids do not offer their stores before turn_until; 0: this one is yet to. */
-    uint64_t turn_began, turn_until;
+    /* The replicas with higher gids do not offer their stores before slot_until. It is 0 until this
+     * replica's time slot begins. */
+    uint64_t slot_began, slot_until;
 
     /* The leader's. */
     uint64_t verify_at, asked_until;
@@ -91,7 +93,7 @@ static void begin_settling(struct group *g)
     const struct node *n = g->node;
     r->most_free = n->free_bytes;
     r->settled_at = n->now + TICKS(SETTLE_MS);
-    r->turn_until = 0;
+    r->slot_until = 0;
 }
 
 static void begin_wait(struct group *g, uint64_t bytes, uint64_t ticks)
@@ -166,17 +168,17 @@ static bool has_store_to_offer(const struct group *g)
     return transfer_room_waits(g) && can_remove_store(g) && g->transfer_room->failed_writes != 1;
 }
 
-static bool holds_turn(const struct group *g)
+static bool holds_time_slot(const struct group *g)
 {
     const struct transfer_room *r = g->transfer_room;
-    return has_store_to_offer(g) && (r->turn_until == 0 || g->node->now < r->turn_until);
+    return has_store_to_offer(g) && (r->slot_until == 0 || g->node->now < r->slot_until);
 }
 
 static bool has_to_yield(const struct group *g)
 {
     for (guint i = 0; i < g->node->groups->len; i++) {
         const struct group *other = replica_at(g->node, i);
-        if (other->gid < g->gid && holds_turn(other))
+        if (other->gid < g->gid && holds_time_slot(other))
             return true;
     }
     return false;
@@ -186,7 +188,7 @@ static bool another_awaits_verification(const struct group *g)
 {
     for (guint i = 0; i < g->node->groups->len; i++) {
         const struct group *other = replica_at(g->node, i);
-        if (other != g && verdict_of(other) == ROOM_UNVERIFIED && holds_turn(other))
+        if (other != g && verdict_of(other) == ROOM_UNVERIFIED && holds_time_slot(other))
             return true;
     }
     return false;
@@ -260,9 +262,9 @@ static void room_house(struct group *g)
         begin_settling(g);
     if (may_try_again(g))
         r->bytes = 0;
-    if (r->turn_until == 0 && offers_store(g)) {
-        r->turn_began = n->now;
-        r->turn_until = n->now + TICKS(FORGET_MS);
+    if (r->slot_until == 0 && offers_store(g)) {
+        r->slot_began = n->now;
+        r->slot_until = n->now + TICKS(FORGET_MS);
     }
     ask_leader(g);
 }
@@ -280,19 +282,19 @@ static void remove_store(struct group *g, raft_id leader)
     rebuild_begin(g, REBUILD_EMPTY, 0);
 }
 
-/* A turn goes on only while the leader verifies its store. */
+/* A time slot is extended only while the leader verifies its store. */
 static void take_verdict(struct group *g, enum room_verdict verdict)
 {
     struct transfer_room *r = g->transfer_room;
     const uint64_t now = g->node->now;
-    const uint64_t seconds = g->store->ops->approximate_bytes(g->store) / TURN_BYTES_PER_S;
+    const uint64_t seconds = g->store->ops->approximate_bytes(g->store) / TIME_SLOT_BYTES_PER_S;
     r->verdict = verdict;
     r->verdict_until = now + TICKS(FORGET_MS);
     if (verdict == ROOM_UNVERIFIED)
-        r->turn_until =
-            MIN(r->verdict_until, r->turn_began + TICKS(TURN_MS) + seconds * TICKS(1000));
+        r->slot_until =
+            MIN(r->verdict_until, r->slot_began + TICKS(TIME_SLOT_MS) + seconds * TICKS(1000));
     else
-        r->turn_began = r->turn_until = now;
+        r->slot_began = r->slot_until = now;
 }
 
 int serve_room_reply(struct conn *c, uint64_t id, struct bytes body)

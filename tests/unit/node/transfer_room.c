@@ -386,7 +386,7 @@ TEST(only_one_group_of_a_node_has_its_leader_verify)
     cluster_destroy(s->c);
 }
 
-TEST(a_group_whose_offer_is_refused_leaves_the_turn_to_the_next)
+TEST(a_group_whose_offer_is_refused_leaves_the_time_slot_to_the_next)
 {
     struct scene *s = two_groups_are_replaced(2 * VALUES);
     start_cramped(s);
