@@ -7,7 +7,7 @@
 
 /* Removing a node that is down can only help the majority. Learners go before voters, or they would be
  * given the votes that become free; and the leader goes last, so that it hands over to a node that stays. */
-enum turn { TURN_DOWN, TURN_LEARNER, TURN_VOTER, TURN_LEADER, TURNS };
+enum rank { RANK_DOWN, RANK_LEARNER, RANK_VOTER, RANK_LEADER, RANKS };
 
 static bool is_down(const struct member *m, const struct answers *answers)
 {
@@ -17,24 +17,24 @@ static bool is_down(const struct member *m, const struct answers *answers)
     return m->heard_ms >= AWAY_MS;
 }
 
-static enum turn turn_of(const struct msg_members_reply *r, const struct answers *answers,
+static enum rank rank_of(const struct msg_members_reply *r, const struct answers *answers,
                          uint32_t node)
 {
     const struct member *m = member_find(r, node);
     if (!m || is_down(m, answers))
-        return TURN_DOWN;
+        return RANK_DOWN;
     if (node == r->leader)
-        return TURN_LEADER;
-    return m->roles & MEMBER_VOTER ? TURN_VOTER : TURN_LEARNER;
+        return RANK_LEADER;
+    return m->roles & MEMBER_VOTER ? RANK_VOTER : RANK_LEARNER;
 }
 
-static void sort_by_turn(const struct msg_members_reply *r, const struct answers *answers,
+static void sort_by_rank(const struct msg_members_reply *r, const struct answers *answers,
                          struct leavers *nodes)
 {
     struct leavers sorted = {0};
-    for (enum turn turn = 0; turn < TURNS; turn++)
+    for (enum rank rank = 0; rank < RANKS; rank++)
         for (unsigned i = 0; i < nodes->n; i++)
-            if (turn_of(r, answers, nodes->ids[i]) == turn)
+            if (rank_of(r, answers, nodes->ids[i]) == rank)
                 sorted.ids[sorted.n++] = nodes->ids[i];
     *nodes = sorted;
 }
@@ -75,6 +75,6 @@ int removal_prepare(struct client *c, struct leavers *nodes, uint64_t deadline_n
     if (err < 0)
         return err;
     answers_ask(c, AWAY_MS, &answers);
-    sort_by_turn(&members.reply, &answers, nodes);
+    sort_by_rank(&members.reply, &answers, nodes);
     return check_remaining_voters(&members.reply, &answers, nodes, msg);
 }
