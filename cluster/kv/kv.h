@@ -167,13 +167,6 @@ NODISCARD int kv_apply(struct kv *kv, const struct kv_entry *entries, size_t n,
  * answer everywhere. 0, -ERR_INVALID, -ERR_TOO_BIG, -ERR_WRONG_GROUP. */
 NODISCARD int kv_check(const struct kv *kv, const struct msg_txn *t);
 
-/* So many bytes of values would its writes remove or replace, each alone. Costs by the number of
- * keys. `t` is one that kv_check has accepted. */
-uint64_t kv_frees(struct kv *kv, const struct msg_txn *t, struct arena *a);
-/* The same for the bytes that it would store besides those in its message, because a snapshot or a
- * clone needs the old values. kv_frees does not count values that these still refer to. */
-uint64_t kv_copies(struct kv *kv, const struct msg_txn *t, struct arena *a);
-
 /* Runs a transaction without writes on the present state: compares and reads; ret->status is 0,
  * ERR_FAILED or ERR_TOO_BIG (the reply would not fit a frame). What it points to lives in the arena
  * and in `t`. -ERR_INVALID, -ERR_TOO_BIG as kv_check; -ERR_IO, -ERR_CORRUPT. */

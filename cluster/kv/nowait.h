@@ -24,7 +24,10 @@ NODISCARD int kv_try_result(struct kv *kv, struct prefetch *p, const struct msg_
  * where `t` can need no large value. */
 NODISCARD int kv_try_inputs(struct kv *kv, struct prefetch *p, const struct msg_txn *t,
                             bool thorough);
-/* kv_frees and kv_copies in one pass. 0 or STORE_MISS. */
+/* Estimates what `t`, which has passed kv_check, does to the free space. *ret_frees is the bytes of
+ * values that its writes would remove or replace, each taken alone, except values that a snapshot or a
+ * clone still refers to. *ret_copies is the bytes that it would store besides those in its message,
+ * because these need the old values. The cost grows with the number of keys. 0 or STORE_MISS. */
 NODISCARD int kv_try_space(struct kv *kv, struct prefetch *p, const struct msg_txn *t,
                            uint64_t *ret_frees, uint64_t *ret_copies);
 /* As kv_try_inputs, for the next SWEEP of a shard that needs one. */

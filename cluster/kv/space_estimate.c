@@ -103,13 +103,3 @@ int kv_try_space(struct kv *kv, struct prefetch *p, const struct msg_txn *t, uin
     *ret_copies = sum.copies;
     return 0;
 }
-
-uint64_t kv_frees(struct kv *kv, const struct msg_txn *t, struct arena *a)
-{
-    return count_all(kv, t, a).frees;
-}
-
-uint64_t kv_copies(struct kv *kv, const struct msg_txn *t, struct arena *a)
-{
-    return count_all(kv, t, a).copies;
-}

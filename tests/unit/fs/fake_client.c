@@ -13,6 +13,7 @@
 #include "cluster/client/locality.h"
 #include "cluster/kv/kv.h"
 #include "cluster/kv/layout.h"
+#include "cluster/kv/nowait.h"
 #include "fs/volume.h"
 #include "tests/unit/fs/fake_impl.h"
 #include "tests/unit/kv/ram_store.h"
@@ -300,9 +301,8 @@ bool client_settled(struct client *c, uint64_t session, uint64_t seq UNUSED)
 /* As cluster/node/replica/space.c does. */
 static bool finds_room(struct fake_cluster *k, const struct msg_txn *m)
 {
-    struct arena a CLEANUP(arena_finish) = {0};
     bool deletes = false;
-    uint64_t bytes = 0;
+    uint64_t bytes = 0, frees, copies;
     for (uint32_t i = 0; i < m->n_writes && k->refuses_blocks; i++)
         if ((m->writes[i].op == KV_PUT || m->writes[i].op == KV_WRITE) && m->writes[i].key.p[2] == 'C')
             return false;
@@ -313,7 +313,9 @@ static bool finds_room(struct fake_cluster *k, const struct msg_txn *m)
         deletes |= op == KV_DELETE || op == KV_DELETE_RANGE || op == KV_TRUNCATE;
         bytes += op == KV_PUT || op == KV_WRITE ? m->writes[i].value.n : 0;
     }
-    uint64_t left = k->left + kv_frees(k->kv, m, &a);
+    const int err = kv_try_space(k->kv, &(struct prefetch){0}, m, &frees, &copies);
+    ASSERT(err == 0); /* a store in memory never misses */
+    uint64_t left = k->left + frees;
     if (bytes > (deletes ? KIB(16) : 0) && bytes > left)
         return false;
     k->left = left - MIN(bytes, left);

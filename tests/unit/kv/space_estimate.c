@@ -1,8 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* How much room a transaction makes. */
+#include "cluster/kv/nowait.h"
 #include "tests/unit/kv/fixture.h"
 
-#define FREES(f, ...) kv_frees((f)->kv, &(struct msg_txn){WRITE(__VA_ARGS__)}, &(f)->arena)
+static uint64_t freed_by(struct kvt *f, const struct msg_txn *t)
+{
+    uint64_t frees, copies;
+    T_OK(kv_try_space(f->kv, &(struct prefetch){0}, t, &frees, &copies));
+    return frees;
+}
+
+#define FREES(f, ...) freed_by(f, &(struct msg_txn){WRITE(__VA_ARGS__)})
 
 TEST(what_is_removed_or_replaced_counts_and_what_is_new_does_not)
 {

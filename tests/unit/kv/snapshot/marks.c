@@ -470,9 +470,11 @@ TEST(a_delegation_stops_a_clone_of_live_keys_and_nothing_at_a_mark)
 static void check_space(struct kvt *f, struct kv_write w, uint64_t frees, uint64_t copies)
 {
     const struct msg_txn t = {WRITE(w)};
+    uint64_t freed, copied;
 
-    assert_int_equal(kv_frees(f->kv, &t, &f->arena), frees);
-    assert_int_equal(kv_copies(f->kv, &t, &f->arena), copies);
+    T_OK(kv_try_space(f->kv, &(struct prefetch){0}, &t, &freed, &copied));
+    assert_int_equal(freed, frees);
+    assert_int_equal(copied, copies);
 }
 
 TEST(only_bodies_that_go_count_as_freed)
