@@ -81,6 +81,24 @@ int file_maps(struct pages *p, uint64_t id, file_map_fn *each, void *arg)
     return err;
 }
 
+static void count_map(void *census, const struct page_map *m)
+{
+    struct census *c = census;
+    for (unsigned i = 0; i < pages_for(m->size); i++) {
+        const struct page_place at = m->pages[i].place;
+        if (at.file != c->file)
+            continue;
+        c->references++;
+        if (at.page < c->end)
+            c->is_live[at.page] = true;
+    }
+}
+
+int file_census(struct pages *p, struct census *c)
+{
+    return file_maps(p, c->file, count_map, c);
+}
+
 static unsigned pages_in(const struct page_map *m, uint64_t file)
 {
     unsigned n = 0;

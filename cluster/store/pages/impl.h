@@ -463,6 +463,16 @@ static inline struct bytes file_key_at(const GArray *keys, guint i)
 /* Calls `each` with the maps of those keys. */
 typedef void file_map_fn(void *arg, const struct page_map *m);
 NODISCARD int file_maps(struct pages *p, uint64_t id, file_map_fn *each, void *arg);
+
+/* The live pages of a file, according to those maps. The caller sets the first three fields. */
+struct census {
+    uint64_t file;
+    uint32_t end;
+    bool *is_live;       /* for each page before `end`; all false at first */
+    uint32_t references; /* to any page of the file */
+};
+NODISCARD int file_census(struct pages *p, struct census *c);
+
 /* With `lock`. Neither a reader nor a crash can bring back a map that needs its dead pages. */
 bool file_garbage_is_free(const struct pages *p, const struct page_file *f);
 

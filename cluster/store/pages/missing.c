@@ -3,29 +3,11 @@
 #include "cluster/store/pages/arrival.h"
 #include "cluster/store/pages/impl.h"
 
-struct census {
-    uint64_t file;
-    uint32_t length, references;
-    bool *is_live;
-};
-
-static void count_map(void *census, const struct page_map *m)
-{
-    struct census *c = census;
-    for (unsigned i = 0; i < pages_for(m->size); i++) {
-        const struct page_place at = m->pages[i].place;
-        if (at.file != c->file || at.page >= c->length)
-            continue;
-        c->is_live[at.page] = true;
-        c->references++;
-    }
-}
-
 /* Appends those of at least `least` pages. */
 static void add_gaps(const struct census *c, uint32_t index, uint64_t least, GArray *gaps)
 {
-    for (uint32_t first = 0, end; first < c->length; first = end + 1) {
-        for (end = first; end < c->length && !c->is_live[end];)
+    for (uint32_t first = 0, end; first < c->end; first = end + 1) {
+        for (end = first; end < c->end && !c->is_live[end];)
             end++;
         const struct file_gap gap = {index, first, end - first};
         if (gap.n >= least)
@@ -38,9 +20,9 @@ static int find_gaps(struct pages *p, const struct page_file *f, uint32_t index,
                      GArray *gaps)
 {
     g_autofree bool *is_live = g_new0(bool, f->counts.length);
-    struct census c = {.file = f->id, .length = f->counts.length, .is_live = is_live};
+    struct census c = {.file = f->id, .end = f->counts.length, .is_live = is_live};
     const guint before = gaps->len;
-    int err = file_maps(p, f->id, count_map, &c);
+    int err = file_census(p, &c);
     if (err < 0 || c.references != f->counts.live) /* its lists may lack a value */
         return err;
     for (uint64_t least = 1;; least *= 2) {

@@ -8,27 +8,6 @@
 /* Calls of collect before a file is tried again after an error. */
 #define RETRY_COLLECTS 15
 
-/* The live pages of a file, according to the maps. */
-struct census {
-    uint64_t file;
-    uint32_t end; /* pages from here on may still be given out or written */
-    bool *is_live;
-    uint32_t references;
-};
-
-static void count_map(void *census, const struct page_map *m)
-{
-    struct census *c = census;
-    for (unsigned i = 0; i < pages_for(m->size); i++) {
-        const struct page_place at = m->pages[i].place;
-        if (at.file != c->file)
-            continue;
-        c->references++;
-        if (at.page < c->end)
-            c->is_live[at.page] = true;
-    }
-}
-
 /* write_lock waits for a batch that has changed the maps, but not yet the counts. */
 static struct page_file settled_state(struct pages *p, const struct page_file *f, bool *ret_is_free)
 {
@@ -82,8 +61,9 @@ static int try_punch(struct pages *p, struct page_file *f)
     if (!is_free)
         return -ERR_BUSY;
     g_autofree bool *is_live = g_new0(bool, before.size);
+    /* Pages from `end` on may still be given out or written. */
     struct census c = {.file = f->id, .end = MIN(before.size, before.written), .is_live = is_live};
-    int err = file_maps(p, f->id, count_map, &c);
+    int err = file_census(p, &c);
     if (err < 0)
         return err;
     if (settled_state(p, f, &is_free).last_batch != before.last_batch)
