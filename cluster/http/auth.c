@@ -3,14 +3,8 @@
 
 #include <arpa/inet.h>
 #include <unistd.h>
+#include "cluster/base/net/own_address.h"
 #include "cluster/base/net/tls_der.h"
-
-bool auth_is_loopback(const struct addr_sock *s)
-{
-    if (s->any.sa_family == AF_INET)
-        return ntohl(s->v4.sin_addr.s_addr) >> 24 == IN_LOOPBACKNET;
-    return s->any.sa_family == AF_INET6 && IN6_IS_ADDR_LOOPBACK(&s->v6.sin6_addr);
-}
 
 /* "host", "host:port", "[v6]" or "[v6]:port" */
 static bool parse_host(const char *text, struct addr *ret)
@@ -27,7 +21,7 @@ bool auth_host_is_local(const char *host)
     if (!host || !parse_host(host, &a) || a.local)
         return false;
     if (addr_is_numeric(&a))
-        return addr_resolve(&a, NULL, &s, 1) == 1 && auth_is_loopback(&s);
+        return addr_resolve(&a, NULL, &s, 1) == 1 && address_is_loopback(&s);
     (void)gethostname(own, sizeof(own) - 1);
     return g_ascii_strcasecmp(a.host, "localhost") == 0 || g_ascii_strcasecmp(a.host, own) == 0;
 }

@@ -9,7 +9,6 @@
 #include "cluster/base/net/addr.h"
 #include "cluster/base/net/tls.h"
 
-bool auth_is_loopback(const struct addr_sock *s);
 /* True if the value of a Host header (may be NULL) is a local name or address of this machine. */
 bool auth_host_is_local(const char *host);
 /* Authenticates the client of a completed TLS handshake. Returns NULL and sets *ret, or returns the

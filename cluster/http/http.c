@@ -10,6 +10,7 @@
 #include "cluster/base/fd.h"
 #include "cluster/base/log.h"
 #include "cluster/base/net/name_watch.h"
+#include "cluster/base/net/own_address.h"
 #include "cluster/base/net/tls.h"
 #include "cluster/base/periodic.h"
 #include "cluster/http/auth.h"
@@ -248,7 +249,7 @@ int http_check(const struct http_options *o, struct addr_sock *ret, struct errms
     int err = find_address(o->address, &sock, msg);
     if (err < 0)
         return errmsg_prefix(msg, err, "http");
-    if (!auth_is_loopback(&sock) && !o->ca)
+    if (!address_is_loopback(&sock) && !o->ca)
         return errmsg_set(msg, -ERR_CONFIG,
                           "http %s: an address that other machines reach needs the certificates of "
                           "a cluster; without them use 127.0.0.1",
@@ -274,7 +275,7 @@ int http_create(const struct http_options *o, struct http **ret, struct errmsg *
     h->ca_file = g_strdup(o->ca);
     h->bound = sock;
     h->name = o->ca ? name_watch_create(o->address) : NULL;
-    err = auth_is_loopback(&sock) ? 0 : load_tls(h, msg);
+    err = address_is_loopback(&sock) ? 0 : load_tls(h, msg);
     if (err == 0)
         err = open_socket(h, &sock, msg);
     if (err < 0) {
@@ -325,7 +326,7 @@ static int start_daemon(struct http *h, struct errmsg *msg)
 static bool must_move(const struct http *h, const struct name_addresses *now)
 {
     const int rank = h->daemon ? name_addresses_find(now, &h->bound) : -1;
-    return !auth_is_loopback(&now->all[0]) &&
+    return !address_is_loopback(&now->all[0]) &&
            (rank < 0 || (rank > 0 && name_address_is_provisional(&h->bound)));
 }
 

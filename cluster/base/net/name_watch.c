@@ -4,6 +4,7 @@
 #include <string.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/fd.h"
+#include "cluster/base/net/own_address.h"
 #include "cluster/base/net/resolve.h"
 
 #define EAGER_MS       1000
@@ -63,8 +64,9 @@ int name_addresses_find(const struct name_addresses *a, const struct addr_sock *
 
 bool name_address_is_provisional(const struct addr_sock *s)
 {
+    if (address_is_loopback(s))
+        return true;
     if (s->any.sa_family == AF_INET6)
-        return IN6_IS_ADDR_LOOPBACK(&s->v6.sin6_addr) || IN6_IS_ADDR_LINKLOCAL(&s->v6.sin6_addr);
-    const uint32_t ip = ntohl(s->v4.sin_addr.s_addr);
-    return ip >> 24 == IN_LOOPBACKNET || ip >> 16 == LINK_LOCAL_NET;
+        return IN6_IS_ADDR_LINKLOCAL(&s->v6.sin6_addr);
+    return ntohl(s->v4.sin_addr.s_addr) >> 16 == LINK_LOCAL_NET;
 }

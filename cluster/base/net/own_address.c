@@ -4,7 +4,6 @@
 #include <ifaddrs.h>
 #include <string.h>
 #include "cluster/base/fd.h"
-#include "cluster/base/net/addr.h"
 
 struct resolved {
     struct addr_sock sock;
@@ -20,9 +19,11 @@ static bool resolve(const char *address, struct resolved *ret)
     return true;
 }
 
-static bool is_loopback(const struct resolved *r)
+bool address_is_loopback(const struct addr_sock *s)
 {
-    return g_str_has_prefix(r->numeric.host, "127.") || strcmp(r->numeric.host, "::1") == 0;
+    if (s->any.sa_family == AF_INET)
+        return ntohl(s->v4.sin_addr.s_addr) >> 24 == IN_LOOPBACKNET;
+    return s->any.sa_family == AF_INET6 && IN6_IS_ADDR_LOOPBACK(&s->v6.sin6_addr);
 }
 
 bool own_address(const char *address)
@@ -32,7 +33,8 @@ bool own_address(const char *address)
     if (!resolve(address, &r) || getifaddrs(&all) < 0)
         return false;
     const char *host = r.numeric.host;
-    bool found = is_loopback(&r) || strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0;
+    bool found =
+        address_is_loopback(&r.sock) || strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0;
     for (const struct ifaddrs *i = all; i && !found; i = i->ifa_next) {
         struct addr own;
         if (!i->ifa_addr || i->ifa_addr->sa_family != r.sock.any.sa_family)
@@ -62,7 +64,7 @@ int own_address_check_name(const char *listen, const char *peer, struct errmsg *
     struct addr name;
     struct resolved own, other;
     if (addr_parse(listen, NULL, &name) < 0 || addr_is_numeric(&name) || !resolve(listen, &own) ||
-        !is_loopback(&own) || !resolve(peer, &other) || own_address(peer))
+        !address_is_loopback(&own.sock) || !resolve(peer, &other) || own_address(peer))
         return 0;
     const struct addr source = source_towards(&other.sock);
     return errmsg_set(msg, -ERR_CONFIG,
