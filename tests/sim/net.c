@@ -108,6 +108,7 @@ static void deliver_user(const struct delivery *d)
 static void note_frame(struct sim *s, const struct sim_conn *c, const struct frame *f)
 {
     trace_mix(s, hash_bytes(f->type, f->body));
+    trace_mix(s, hash_u64(hash_u64(f->id, c->far), c->at));
     s->counters.frames++;
     if (!s->trace.verbose) {
         if (f->type != MSG_raft_batch)
