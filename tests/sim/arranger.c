@@ -213,6 +213,14 @@ static void join_all(const struct sim_arranger *a, struct enc *e, uint64_t id)
     FRAME(e, config_change, id, &m);
 }
 
+static void move_contended(const struct sim_arranger *a, struct enc *e, uint64_t id)
+{
+    struct group_id to = {a->groups[rng_below(&a->sim->reads_rng, a->n_groups)]};
+    const struct msg_config_change m = {
+        .op = CONFIG_MOVE, .num = a->num, .shard = SIM_CONTENDED_SHARD, .n_gids = 1, .gids = &to};
+    FRAME(e, config_change, id, &m);
+}
+
 bool arranger_begins(const struct sim *s)
 {
     return s->arranger && s->arranger->made < s->profile.groups;
@@ -226,10 +234,12 @@ static bool is_done(const struct sim_arranger *a)
 static void change_something(struct sim_arranger *a, struct enc *e, uint64_t id)
 {
     struct sim *s = a->sim;
-    if (a->only_spreads)
+    if (a->only_spreads || (s->profile.contention && a->n_groups < s->profile.groups))
         join_all(a, e, id);
     else if (s->profile.homes && rng_below(&s->reads_rng, 2))
         move_home(a, e, id, 1 + (uint32_t)rng_below(&s->reads_rng, s->profile.groups), false);
+    else if (s->profile.contention)
+        move_contended(a, e, id);
     else
         change(a, e, id);
 }

@@ -1,11 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/sim/bulk.h"
 #include "cluster/node/impl.h"
+#include "cluster/node/replica/group.h"
+#include "cluster/node/replica/table.h"
+#include "tests/sim/arranger.h"
 #include "tests/sim/uneven.h"
 
 #define STEP        MS(20)
 #define PATIENCE    SEC(20)
 #define DRAWN_BYTES MIB(12) /* by all writers of a drawn run; they cost most of its time */
+/* A move copies the whole value again after each small write, so it does not catch up. */
+#define CONTENDED_OFFSET KIB(160)
 
 /* --- writers ---------------------------------------------------------------------------------- */
 
@@ -33,6 +38,7 @@ static void write_more(struct bulk_writer *w)
         struct client_request *r = request_new(k, ASK_TXN);
         r->ballast = w->bytes;
         r->ballast_shard = w->shard;
+        r->ballast_offset = k->sim->profile.contention ? CONTENDED_OFFSET : 0;
         if (w->bytes == 0)
             make_read(r, w->shard);
         w->under_way++;
@@ -163,12 +169,40 @@ static void burst_run(struct sim *s, struct event *e)
     sim_post(s, EVENT_NEW(struct event, burst_run), rng_below(r, SEC(2)));
 }
 
+static bool is_moving(struct sim *s, unsigned shard)
+{
+    const uint32_t gid = check_owner_of(s, shard);
+    const unsigned leader = host_leader_of(s, gid);
+    const struct group *g = leader ? node_group(sim_node(s, leader)->node, gid) : NULL;
+    return g && g->kv && kv_shard(g->kv, shard)->state == SHARD_MOVING;
+}
+
+/* The writers save their bytes for the times when they can be throttled. In the first
+ * configuration, their shard would wait for many other moves. */
+static void write_during_moves(struct sim *s, struct event *e)
+{
+    if (s->quiet)
+        return;
+    for (guint i = 0; i < s->writers->len; i++) {
+        struct bulk_writer *w = g_ptr_array_index(s->writers, i);
+        const bool writes = w->written == 0 || (s->arranger->num > 1 && is_moving(s, w->shard));
+        w->window = writes && w->written < DRAWN_BYTES / s->writers->len ? 3 : 0;
+    }
+    sim_post(s, EVENT_NEW(struct event, write_during_moves), STEP);
+}
+
 void bulk_init(struct sim *s)
 {
     struct rng *r = &s->reads_rng;
     s->writers = g_ptr_array_new_with_free_func(g_free);
     if (!is_drawn(s))
         return;
+    if (s->profile.contention) {
+        bulk_add(s, 0, KIB(8))->shard = SIM_CONTENDED_SHARD;
+        bulk_add(s, 0, rng_below(r, 2) ? KIB(16) : KIB(64))->shard = SIM_CONTENDED_SHARD;
+        sim_post(s, EVENT_NEW(struct event, write_during_moves), SEC(1));
+        return;
+    }
     for (uint64_t n = rng_below(r, 3) ? 1 : 2 + rng_below(r, 3); n > 0; n--) {
         const unsigned machine = (unsigned)rng_below(r, s->n + 1);
         bulk_add(s, machine, (uint32_t)(KIB(64) + rng_below(r, KIB(256))));

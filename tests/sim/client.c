@@ -429,7 +429,9 @@ static void think(struct sim_client *k)
         begin(k, request_new(k, ASK_KEEPALIVE));
         k->next_keepalive_at = s->now + MS(SESSION_KEEPALIVE_MS);
     }
-    if (k->requests->len == 0 && k->ops_left > 0 && rng_below(&s->client_rng, 1000) == 0) {
+    /* The first write of a session waits until its group knows the session. */
+    const unsigned one_in = s->profile.contention ? 30 : 1000;
+    if (k->requests->len == 0 && k->ops_left > 0 && rng_below(&s->client_rng, one_in) == 0) {
         if (rng_below(&s->reads_rng, 2))
             keeper_leaves(k->keeper);
         begin(k, request_new(k, ASK_CLOSE));

@@ -27,10 +27,10 @@ enum request_kind {
     ASK_TURN_END,
 };
 
-/* The turn of an object's first cell (cluster/node/turn.h). */
+/* The turn of one of an object's cells (cluster/node/turn.h). */
 struct client_turn {
     uint64_t number; /* 0: none */
-    unsigned object;
+    unsigned object, cell;
 };
 
 /* What a client may keep of an object: the value of each cell, and a scan that begins there. */
@@ -47,6 +47,7 @@ struct client_request {
     struct hist_op *hist;
     uint32_t ballast; /* bytes of a large value beside the model's world */
     unsigned ballast_shard;
+    uint32_t ballast_offset; /* where in the value they go; 0: they replace it */
     /* A script's: puts this number, followed by zeroes up to `ballast` bytes, under `slot`. */
     uint64_t command, slot;
     bool once;       /* asked at one node, never again: an end without answer is one */

@@ -141,6 +141,30 @@ static void draw_keepers(struct sim *s, struct profile *p)
     p->clients = MAX(p->clients, 2);
 }
 
+/* A write waits only briefly, so connections must break often for one to close meanwhile. */
+static void draw_contention(struct sim *s, struct profile *p)
+{
+    s->shards = 24;    /* so that the groups soon have their shares */
+    p->big_values = 0; /* their shard does not exist */
+    p->contention = true;
+    p->units = 1; /* each account is a unit, so it can have turns */
+    p->objects = 0;
+    p->groups = MAX(p->groups, 2);
+    p->clients = 4;
+    p->window = 2;
+    p->fault_time = SEC(15);
+    p->think = 2 * p->fault_time / p->ops_per_client;
+    p->client_break = 5000;
+    if (!(s->features & SIM_SEED_BULK))
+        return;
+    /* Writers are throttled only after they have kept up with several passes of a move. */
+    p->groups = 2;
+    p->fault_time = SEC(30);
+    p->fault_pause = SEC(3);
+    p->arrange_pause = MS(100);
+    p->raft_drop = p->raft_reorder = p->conn_break = 0;
+}
+
 void fault_draw(struct sim *s)
 {
     struct rng *r = &s->rng;
@@ -195,6 +219,8 @@ void fault_draw(struct sim *s)
     mounts_draw(s);
     snapshots_draw(s);
     bulk_draw(s);
+    if (s->features & SIM_SEED_CONTENTION)
+        draw_contention(s, p);
     healing_draw(s);
     pages_draw(s);
     side_files_draw(s);

@@ -24,6 +24,7 @@
 #define SNAPSHOTS_COVERS 80   /* half of them with write-back */
 #define BULK_ONE_IN      10
 #define BULK_COVERS      10
+#define CONTENDED_COVERS 10   /* half of them with bulk writers */
 #define EXTRA_COVERS     2000 /* at most, while an event is missing */
 
 struct options {
@@ -235,6 +236,8 @@ static int run_many(const struct options *o, bool counted)
         run(seed_of(o, i) | SIM_SEED_SNAPSHOTS | i % 2 * SIM_SEED_WRITEBACK, (unsigned)o->nodes);
     for (uint64_t i = 0; o->covers && i < BULK_COVERS; i++)
         run(seed_of(o, i) | SIM_SEED_BULK, (unsigned)o->nodes);
+    for (uint64_t i = 0; o->covers && i < CONTENDED_COVERS; i++)
+        run(seed_of(o, i) | SIM_SEED_CONTENTION | i % 2 * SIM_SEED_BULK, (unsigned)o->nodes);
     if (o->covers)
         run_until_covered(o);
     say_total(wall_seconds() - start);

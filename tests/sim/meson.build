@@ -27,6 +27,8 @@ if get_option('b_sanitize') == 'none'
   test('sim-covers', sim, args: ['--covers', '--seed', '1', '--seeds', '300'], suite: 'sim', timeout: 1800)
   test('sim-mount-bugs', sim, args: ['--find-bugs', '--seed', '0', '--seeds', '5000'], suite: 'sim', timeout: 1800)
 endif
+# From seed 1 << 56: writes and PREPAREs wait for other clients' turns.
+test('sim-contention', sim, args: ['--seed', '72057594037927936', '--seeds', '8'], suite: 'sim', timeout: 120)
 test('sim-repeats', sim, args: ['--twice', '--seed', '7'], suite: 'sim', timeout: 120)
 # With several groups, whose replicas move, and nodes that come and go.
 test('sim-repeats-groups', sim, args: ['--twice', '--seed', '7696581394445'], suite: 'sim', timeout: 120)

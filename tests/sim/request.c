@@ -49,7 +49,7 @@ unsigned request_shard(const struct client_request *r)
     if (r->kind == ASK_RELEASE)
         return r->release.shard;
     if (r->kind == ASK_TURN_END)
-        return shard_of(r->turn.object, 0);
+        return shard_of(r->turn.object, r->turn.cell);
     if (r->kind != ASK_TXN && r->kind != ASK_WAIT)
         return SIM_SHARDS;
     if (r->command > 0)
@@ -190,8 +190,10 @@ static void put_txn(const struct sim_client *k, struct client_request *r, struct
             put_le64(p + at, r->number + (at << 32));
         t.n_writes = 1;
         t.writes = arena_array(a, 1, sizeof(*t.writes));
-        t.writes[0] = (struct kv_write){
-            .op = KV_PUT, .key = ballast_key(a, r), .value = bytes_of(p, r->ballast)};
+        t.writes[0] = (struct kv_write){.op = r->ballast_offset ? KV_WRITE : KV_PUT,
+                                        .key = ballast_key(a, r),
+                                        .arg = r->ballast_offset,
+                                        .value = bytes_of(p, r->ballast)};
     } else if (!r->heard) {
         fill_txn(a, r, &t);
     }
@@ -244,7 +246,7 @@ static void put_request(const struct sim_client *k, struct client_request *r, st
     }
     case ASK_TURN_END: {
         const struct msg_turn_end m = {r->session, r->turn.number,
-                                       request_cell_key(a, r->units, r->turn.object, 0)};
+                                       request_cell_key(a, r->units, r->turn.object, r->turn.cell)};
         FRAME(e, turn_end, id, &m);
         return;
     }

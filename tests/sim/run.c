@@ -53,6 +53,8 @@ struct sim *sim_create(const struct sim_options *o)
     rng_seed(&s->reads_rng, ~s->options.seed);
     s->features =
         o->seed & SIM_SEED_SNAPSHOTS ? snapshots_features(o->seed) : mounts_features(o->seed);
+    if (s->features & SIM_SEED_CONTENTION)
+        s->features |= SIM_SEED_GROUPS | SIM_SEED_KEEPERS;
     s->shards = SIM_SHARDS;
     if (o->profile)
         s->profile = *o->profile;

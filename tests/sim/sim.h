@@ -76,6 +76,11 @@
 /* With this one, and neither of the last two, writers fill slow links or disks (bulk.h). */
 #define SIM_SEED_BULK (UINT64_C(1) << 55)
 
+/* With this one, and without write-back or snapshots, clients contend for rows of two groups. With
+ * SIM_SEED_BULK, the writers fill one of these shards while it moves. */
+#define SIM_SEED_CONTENTION (UINT64_C(1) << 56)
+#define SIM_CONTENDED_SHARD 12 /* the second one of the accounts (workload.c) */
+
 #define SIM_SEED_BITS 53 /* of a fresh seed; some get the higher bits, too */
 #define SIM_SHARDS    256
 #define SIM_NODES     NODES_MAX /* ever, ids are not used again */
@@ -129,6 +134,7 @@ struct profile {
     bool releases;          /* clients let go of their results */
     bool levels;            /* nodes are upgraded */
     bool keepers;           /* clients keep what was promised to them */
+    bool contention;        /* they all work on the accounts, often in turns */
     bool scrub;             /* the nodes scrub, and stores go bad */
     bool tables;            /* stores are damaged, also on most nodes at once */
     bool moments;           /* are taken */

@@ -18,6 +18,7 @@
 
 _Static_assert(OBJECTS <= CLIENT_KNOWN, "clients remember each object");
 _Static_assert(1 + OBJECTS * MODEL_SHARDS < SIM_SHARDS - 1, "each has its own shards");
+_Static_assert(SIM_CONTENDED_SHARD == 2 + BANK * MODEL_SHARDS, "it holds accounts");
 
 unsigned workload_objects(void)
 {
@@ -289,10 +290,14 @@ static bool asks_for_turn(struct sim *s)
     return s->profile.units && !s->profile.levels && rng_below(&s->reads_rng, 4) == 0;
 }
 
+/* Only a turn in the second shard can delay a PREPARE, for the group of the first coordinates. */
 static struct client_request *read_in_turn(struct sim_client *k, unsigned object)
 {
-    struct client_request *r = workload_read(k, object, 0);
-    r->turn = (struct client_turn){r->number, object};
+    struct sim *s = k->sim;
+    const unsigned shard =
+        s->profile.contention ? (unsigned)rng_below(&s->reads_rng, MODEL_SHARDS) : 0;
+    struct client_request *r = workload_read(k, object, shard);
+    r->turn = (struct client_turn){r->number, object, r->txn.reads[0].cell};
     return r;
 }
 
@@ -322,6 +327,8 @@ struct client_request *workload_next(struct sim_client *k)
     if (wide > 0 && rng_below(rng, 1000) < wide)
         return wide_next(k);
     unsigned object = (unsigned)rng_below(rng, only ? only : OBJECTS);
+    if (k->sim->profile.contention)
+        object = BANK;
     if (k->sim->profile.big_values && rng_below(rng, 3) == 0)
         return ballast(k);
     if (rng_below(rng, 20) == 0)
