@@ -71,7 +71,9 @@ cluster_mount m || fail "mount: $(cat errors)"
 for name in m/d/*; do
     [ -e "$name" ] || continue
     cmp -s data "$name" || grep -q "${name#m}	" listed || fail "$name differs and is not listed: $(cat listed)"
+    ! cmp -s checked "$name" || continue # listing millions of differences takes seconds
     cmp -l data "$name" | awk '$3 != 0 { exit 1 }' || fail "$name has wrong bytes"
+    cp "$name" checked || fail "copy $name"
 done
 
 say "init --from"

@@ -170,7 +170,7 @@ static unsigned crash_often(bool paged)
 {
     struct rng seeds = t_rng();
     unsigned placed = 0;
-    for (unsigned k = 0; k < 60; k++) {
+    for (unsigned k = 0; k < t_rounds(60); k++) {
         struct run r;
         run_init(&r, rng_next(&seeds), paged);
         r.disk.deferred = true;
@@ -194,7 +194,7 @@ TEST(what_is_found_after_crashes_is_what_was_acknowledged)
 
 TEST(what_is_found_after_crashes_with_side_files_is_what_was_acknowledged)
 {
-    assert_true(crash_often(true) > 500);
+    assert_true(crash_often(true) > t_rounds(500));
 }
 
 static uint64_t all_is_needed(void *ctx, uint32_t gid)
@@ -225,7 +225,7 @@ TEST(what_is_read_back_after_crashes_is_what_was_flushed)
 {
     struct rng seeds = t_rng();
     uint64_t count = 0;
-    for (unsigned k = 0; k < 32; k++) {
+    for (unsigned k = 0; k < t_rounds(32); k++) {
         struct run r;
         const bool unlimited = k % 2 == 0;
         run_init(&r, rng_next(&seeds), k >= 20);
@@ -245,7 +245,7 @@ TEST(what_is_read_back_after_crashes_is_what_was_flushed)
         }
         run_finish(&r);
     }
-    assert_true(count > 1000);
+    assert_true(count > t_rounds(1000));
 }
 
 /* One life of the workload with the n-th operation failing; true if it did fail. */
@@ -302,7 +302,7 @@ TEST(any_operation_may_fail_with_side_files)
 TEST(a_full_disk_loses_nothing_and_passes)
 {
     struct rng seeds = t_rng();
-    for (unsigned k = 0; k < 40; k++) {
+    for (unsigned k = 0; k < t_rounds(40); k++) {
         struct run r;
         run_init(&r, rng_next(&seeds), k % 2);
         T_OK(run_open(&r));
@@ -370,7 +370,7 @@ TEST(bad_data_in_flushed_entries_loses_nothing_and_is_never_read_back)
 {
     struct rng seeds = t_rng();
     unsigned spoiled = 0;
-    for (unsigned k = 0; k < 50; k++) {
+    for (unsigned k = 0; k < t_rounds(50); k++) {
         struct run r;
         run_init(&r, rng_next(&seeds), k >= 30);
         r.disk.deferred = k % 2;
@@ -389,7 +389,7 @@ TEST(bad_data_in_flushed_entries_loses_nothing_and_is_never_read_back)
         T_OK(run_open(&r));
         run_finish(&r);
     }
-    assert_true(spoiled > 100);
+    assert_true(spoiled > t_rounds(100));
 }
 
 T_MAIN(T(what_is_found_after_crashes_is_what_was_acknowledged), T(any_operation_may_fail),
