@@ -50,12 +50,14 @@ def source_faults():
 
 def expected_tests():
     yield from ("tidy", "lint", "package")
-    long = {name for line in lines("tests/tiers") if line.startswith("long ") for name in line.split()[1:]}
+    tier = {name: line.split()[0] for line in lines("tests/tiers") for name in line.split()[1:]}
+    left_out = {"ci-asan": "plain", "ci-plain": "asan"}
     labels = {"unit": ["plain", "asan"], "trace": ["plain", "asan"], "sim": ["plain", "asan"], "threads": ["tsan"], "sh": []}
     for test in meson("tests"):
-        if test["name"] not in long:
-            for suite in test["suite"]:
-                yield from (f"{label}:{test['name']}" for label in labels.get(suite.split(":")[-1], ["plain"]))
+        name = test["name"]
+        possible = {label for suite in test["suite"] for label in labels.get(suite.split(":")[-1], ["plain"])}
+        if tier.get(name) != "long":  # no other line of tests/tiers may take a test out of CI
+            yield from (f"{label}:{name}" for label in possible - {left_out.get(tier.get(name))} or possible)
     yield from (f"plain:raft-{Path(trace).stem}" for trace in tracked("tests/trace/raft/*"))
     for script in tracked("tests/sh/*"):
         if script != "tests/sh/lib.sh" and "\n# Tier: long." not in Path(script).read_text():

@@ -3,8 +3,8 @@
 # run.sh - installs what is missing, builds, and runs tests. The last line counts them.
 #
 #   sh tests/run.sh --quick      the fast unit tests, some seeds and a dozen shell tests: before each commit
-#   sh tests/run.sh              one build, all unit tests, the course's tests, seeds, and shell tests of each feature
-#   sh tests/run.sh --ci         what CI runs after that: sanitizers, lint, the package, the other shell tests
+#   sh tests/run.sh              one build, most unit tests, the simulator, and shell tests of each main feature
+#   sh tests/run.sh --ci         what CI runs after that: the slower tests, sanitizers, lint and the package
 #   sh tests/run.sh --release    what a release needs besides CI: new seeds, real programs, upgrades, other platforms
 #   sh tests/run.sh --long       that, all tests in their long forms, planted bugs and fuzzing
 #   sh tests/run.sh --long=PART  one part, also with --release. Both leave out the tests that have passed before
@@ -81,18 +81,20 @@ needed() { # SUITE...
     info=$build/gcc/meson-info
     selected_meson "$build/gcc" "$@" | jq -r --arg dir "$(jq -r .directories.build "$info/meson-info.json")/" \
         --slurpfile all "$info/intro-targets.json" \
-        '.depends[] as $id | $all[0][] | select(.id == $id) | .filename[0] | ltrimstr($dir)' | sort -u
+        -n '($all[0] | INDEX(.id)) as $target | $target[inputs.depends[]].filename[0] | ltrimstr($dir)' | sort -u
 }
 
 # Prints the programs that are no unit tests: those of the product, and what shell tests and benchmarks run.
 programs() {
+    case $tiers in *ci* | *long*) unused='^$' ;; *) unused='^tests/(bench|course|sim)/' ;; esac
     jq -r --arg dir "$(jq -r .directories.build "$build/gcc/meson-info/meson-info.json")/" \
         '.[] | select(.type == "executable" or .type == "shared module") | .filename[0] | ltrimstr($dir)' \
-        "$build/gcc/meson-info/intro-targets.json" |
+        "$build/gcc/meson-info/intro-targets.json" | grep -vE "$unused" |
         grep -vxF "$(tiers='quick default ci long' folder='' pattern='' && needed unit trace | grep '^tests/')"
 }
 
 build_plain() { # SUITE...: the programs, and the tests of these suites
+    echo "== building"
     targets=build.ninja # which names the programs
     # Line numbers are enough for a backtrace. Full debug information slows the compiler and the linker.
     build_into "$build/gcc" -Dwerror=true -Dauto_features=enabled -Ddebug=false -Dc_args=-g1 -Dcpp_args=-g1 || exit 1
@@ -103,29 +105,31 @@ build_plain() { # SUITE...: the programs, and the tests of these suites
 
 # Before the tests, or one would spend its time limit on a build that gets no processor. The tests report a failure.
 # The highest tier decides, for a test of the tier `long` needs its release in the short form, too.
-build_releases() { RAFTFS_TIER=${tiers##* } sh "$top/tests/lib/release.sh" "$build/gcc" >"$build/releases.log" 2>&1; }
+build_releases() {
+    log=$build/releases.log && : >"$log"
+    progress 'building earlier releases' logged_steps logged env RAFTFS_TIER="${tiers##* }" sh "$top/tests/lib/release.sh" "$build/gcc"
+}
 
 # Lowers the priority of the subshell that calls it. $$ is not that subshell.
 yield_cpu() { renice -n "${1:-19}" -p "$(exec sh -c 'echo $PPID')" >/dev/null 2>&1 || :; }
 
-# -O2 takes half as long again to compile, and runs no faster here. With sanitizers gcc gives false warnings, so
-# only the plain build and lint.sh treat them as errors.
+# With sanitizers gcc gives false warnings, so only the plain build and lint.sh treat them as errors.
+build_sanitized() { # NAME SANITIZERS OPTIMIZATION
+    [ -z "$targets" ] || build_into "$build/$1" -Db_sanitize="$2" -Doptimization="$3" -Db_lundef=false -Dwerror=false \
+        -Db_staticpic=false -Ddebug=false -Dc_args="-g1 $(glib_first)" -Dcpp_args=-g1
+}
+
 build_asan() {
     targets=$(needed unit trace sim)
     [ -z "$(tiers=quick && selected_shell)" ] ||
         targets="$targets $(programs | grep -v '^tests/') tests/fresh/fresh tests/chaos/keeper"
-    [ -z "$targets" ] ||
-        build_into "$build/asan" -Db_sanitize=address,undefined -Db_lundef=false -Dwerror=false -Doptimization=1 \
-            -Ddebug=false -Dc_args=-g1 -Dcpp_args=-g1
+    build_sanitized asan address,undefined 1 # -O2 takes half as long again to compile, and runs no faster here
 }
 
 build_tsan() {
     targets=$(needed threads)
-    [ -z "$targets" ] || {
-        targets="$targets tests/unit/client/test_client_txn"
-        build_into "$build/tsan" -Db_sanitize=thread -Db_lundef=false -Doptimization=g -Ddebug=false \
-            -Dc_args=-g1 -Dcpp_args=-g1
-    }
+    targets=${targets:+$targets tests/unit/client/test_client_txn}
+    build_sanitized tsan thread g
 }
 
 build_fuzz() {
@@ -140,7 +144,7 @@ build_fuzz() {
 meson_tests() { # LABEL DIR SUITE...
     label=$1 dir=$2
     shift 2
-    names=$(selected_meson "$dir" "$@" | jq -r .name)
+    names=$(selected_meson "$dir" "$@" | jq -r .name | for_build "$label")
     if [ -z "$names" ]; then
         [ -n "$filter" ] || count "$label:no-tests" 1
         return 0
@@ -148,16 +152,18 @@ meson_tests() { # LABEL DIR SUITE...
     names=$(echo "$names" | pending "$label" "$dir") || count "$label:pending" 1
     [ -n "$names" ] || return 0
     rm -f "$dir/meson-logs/$1.json" # of an earlier run
+    echo "== $(echo "$names" | wc -l) tests of the $label build"
+    log=$dir.$1.log && : >"$log"
     # shellcheck disable=SC2086
-    recording "$label" "$dir" ${under:-} meson test -C "$dir" --no-rebuild --print-errorlogs \
-        --num-processes $((4 * cores + 1)) --logbase "$1" --timeout-multiplier "$patience" $names >"$dir.$1.log" 2>&1
+    progress "$label tests" logged_steps logged recording "$label" "$dir" ${under:-} meson test -C "$dir" --no-rebuild \
+        --print-errorlogs --num-processes $((4 * cores + 1)) --logbase "$1" --timeout-multiplier "$patience" $names
     status=$? failed_before=$(counted failed)
     count_meson "$label" "$dir/meson-logs/$1.json"
     [ $status -ne 0 ] || return 0
     [ "$(counted failed)" -gt "$failed_before" ] || count "$label:meson" 1 # it ended before its tests did
     # The reasons first, for the output may be cut; and none of the tests that passed.
-    grep -E '^(FAILED|replay|SUMMARY|\[ +(ERROR|LINE|FAILED) +\])|runtime error' "$dir.$1.log" | head -n 20
-    grep -vE ' OK +[0-9.]+s$|^\[ +(RUN|OK) +\]' "$dir.$1.log" | tail -n 80
+    grep -E '^(FAILED|replay|SUMMARY|\[ +(ERROR|LINE|FAILED) +\])|runtime error' "$log" | head -n 20
+    grep -vE ' OK +[0-9.]+s$|^\[ +(RUN|OK) +\]' "$log" | tail -n 80
 }
 
 plain_tests() { # SUITE...
@@ -167,7 +173,7 @@ plain_tests() { # SUITE...
 
 tidy() {
     [ -z "$filter" ] || return 0
-    sh "$top/tests/tidy.sh"
+    progress tidy.sh : sh "$top/tests/tidy.sh"
     count tidy $?
 }
 
@@ -180,11 +186,8 @@ shell_queue() { # LABEL DIR SLOTS
 # Several for each core, for most of them wait most of the time. Those that only wait for timeouts have a slot of their
 # own. Those from 700 on need two cores each. The upgrades, from 800 on, use little of them, so COMMAND runs meanwhile
 # at a lower priority.
-shell_tests() { # LABEL DIR [COMMAND...]
-    mkdir -p "$build/$1"
-    rm -f "$build/$1"/*.status
+shell_queues() { # LABEL DIR [COMMAND...]
     idle="^($(sed -n 's, sh/,|,g; s/^idle|//p' "$top/tests/tiers"))-"
-    scripts=$(selected_shell | pending "$1" sh) || count "$1:pending" 1
     echo "$scripts" | grep -E "$idle" | shell_queue "$1" "$2" 1 &
     idle_queue=$!
     echo "$scripts" | grep -vE "$idle|^[7-9]|^$" | shell_queue "$1" "$2" $((2 * cores + 1))
@@ -193,9 +196,19 @@ shell_tests() { # LABEL DIR [COMMAND...]
     last_queue=$!
     [ $# = 2 ] || (shift 2 && yield_cpu 5 && "$@") || count "$1:$3" 1
     wait "$idle_queue" "$last_queue"
+}
+
+shell_steps() { ended=$(find "$logs" -name '*.status' | wc -l) && [ "$ended" != "$total" ] && echo "$ended of $total"; }
+
+shell_tests() { # LABEL DIR [COMMAND...]
+    logs=$build/$1
+    mkdir -p "$logs" && rm -f "$logs"/*.status
+    scripts=$(selected_shell | pending "$1" sh) || count "$1:pending" 1
+    total=$(echo "$scripts" | grep -c .) && echo "== $total shell tests"
+    progress 'shell tests' shell_steps shell_queues "$@"
     for name in $scripts; do # without a status it was killed, or never begun
-        count "$1:$name" "$(cat "$build/$1/$name.status" 2>/dev/null || echo 1)" \
-            "$(cat "$build/$1/$name.seconds" 2>/dev/null)" "$(cat "$build/$1/$name.cpu" 2>/dev/null)"
+        count "$1:$name" "$(cat "$logs/$name.status" 2>/dev/null || echo 1)" \
+            "$(cat "$logs/$name.seconds" 2>/dev/null)" "$(cat "$logs/$name.cpu" 2>/dev/null)"
     done
 }
 
@@ -206,10 +219,7 @@ asan_options() {
 
 # The unit tests leave out the programs' own code, so the quick tier's shell tests run on this build, too.
 asan_tests() {
-    build_asan || {
-        count asan:build 1
-        return
-    }
+    build_asan || { count asan:build 1 && return; }
     (
         asan_options
         [ -z "$(needed unit)" ] || meson_tests asan "$build/asan" unit
@@ -222,10 +232,7 @@ asan_tests() {
 # randomness, which some containers do not let us take away.
 tsan_tests() {
     [ -n "$(needed threads)" ] || return 0
-    build_tsan || {
-        count tsan:build 1
-        return
-    }
+    build_tsan || { count tsan:build 1 && return; }
     (
         under=
         setarch -R true 2>/dev/null && under='setarch -R'
@@ -301,7 +308,7 @@ default_tier() { # SUITE...
 tests_with_timers() { # SUITE...
     took 'shell tests below 800'
     plain_tests "$@"
-    flock "$build/simulations.log" cat "$build/simulations.log"
+    progress 'sanitizer builds and simulations' : flock "$build/simulations.log" cat "$build/simulations.log"
     took 'the rest of the builds and simulations'
     for kind in $variants; do
         with_lower_tiers ${kind}_tests
@@ -311,6 +318,7 @@ tests_with_timers() { # SUITE...
 
 # Shell tests mostly wait, so all that only computes is done meanwhile.
 ci_tier() { # SUITE..., besides the simulations
+    echo "== unpacking servers for the tests"
     unpack_programs
     build_plain sim trace "$@"
     [ -n "$filter" ] || build_releases
@@ -319,6 +327,7 @@ ci_tier() { # SUITE..., besides the simulations
     exec 7>"$build/simulations.log"
     flock 7
     {
+        quiet=yes
         yield_cpu
         [ -n "$filter" ] || other_builds >"$build/other-builds.log" 2>&1 7>&-
         simulations >"$build/simulations.log" 2>&1 7>&-
@@ -326,11 +335,12 @@ ci_tier() { # SUITE..., besides the simulations
     background=$!
     exec 7>&-
     [ -n "$filter" ] || lint_and_package >"$build/lint.log" 2>&1 &
+    linter=$!
     shell_tests sh "$build/gcc" tests_with_timers "$@"
     wait "$background" || count simulations 1
     took 'the rest of the shell tests'
     [ -z "$filter" ] || return 0
-    wait
+    progress 'lint and the package' : tail --pid "$linter" -f /dev/null
     cat "$build/lint.log"
     for name in package lint; do count $name "$(cat "$build/$name.status" 2>/dev/null || echo 1)"; done
     took 'the rest of lint and package'
@@ -353,5 +363,5 @@ esac
 [ -z "$parts" ] || print_parts
 [ "$tier:$filter" != default: ] ||
     echo "left to \`sh tests/run.sh --ci\`: $(tiers=ci && selected_shell | wc -l) shell tests," \
-        "more seeds, the sanitizers, lint and the package"
+        "the slow unit tests, more seeds, the sanitizers, lint and the package"
 print_counts

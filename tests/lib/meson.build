@@ -7,9 +7,9 @@ data_dir = '-DDATA_DIR="' + meson.project_source_root() / 'tests' / 'data' + '"'
 t_lib = static_library('t', 'network.c', 't.c', c_args: data_dir,
   include_directories: root,
   dependencies: [draw_dep, cmocka])
-# Most unit tests take longer to optimise than to run.
+# Most unit tests take longer to optimise than to run. Under sanitizers they keep the level of the precompiled header.
 t_dep = declare_dependency(
-  compile_args: get_option('optimization') in ['1', '2'] ? ['-Og'] : [],
+  compile_args: get_option('optimization') == '2' ? ['-Og'] : [],
   link_with: t_lib,
   include_directories: root,
   dependencies: [draw_dep, cmocka])

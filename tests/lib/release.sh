@@ -5,6 +5,7 @@
 # release.sh --list [LEVEL] - prints the releases that the tier tests, from LEVEL on: all of data/releases with
 # RAFTFS_TIER=long, else the first and the last two.
 set -u
+. "$(dirname "$0")/prepare.sh"
 top=$(cd "$(dirname "$0")/../.." && pwd)
 if [ "$1" = --list ]; then
     exec awk -v tier="${RAFTFS_TIER:-}" -v least="${2:-1}" '
@@ -24,7 +25,8 @@ rm -rf "$dir"
 git -C "$top" archive "$release" | tar -x -C "$dir.source" || exit 1
 # 1709617a cannot mount with libfuse 3.15 or later, which has no option "atime".
 [ "$release" != 1709617a ] || sed -i 's/"noatime", "atime"/"noatime", "noatime"/' "$dir.source/fs/fuse/options.c"
-export CCACHE_DEPEND=1 # as prepare.sh does
-CC="$(command -v ccache) ${CC:-cc}" meson setup "$dir" "$dir.source" -Doptimization=0 -Ddebug=false -Dwarning_level=0 \
-    -Dauto_features=disabled &&
-    ninja -C "$dir" raftfsd fs/fuse/raftfs cluster/ctl/raftfsctl mr/raftfs-task && touch "$dir/built"
+top=$dir.source targets='raftfsd fs/fuse/raftfs cluster/ctl/raftfsctl mr/raftfs-task'
+CC="$(command -v ccache) ${CC:-cc}"
+export CC
+set_up_and_build -Doptimization=0 -Ddebug=false -Dwarning_level=0 -Dauto_features=disabled -Db_staticpic=false \
+    -Dc_args="$(glib_first)" && touch "$dir/built"

@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-# select.sh - which tests a run includes. Sourced by run.sh, which sets $top, $build, $tiers, and $folder or $pattern.
+# select.sh - which tests a run includes. Sourced by run.sh, which sets $top, $build, $tier, $tiers, and $folder or $pattern.
 #
 # A test is included if it is in one of the tiers, belongs to the folder, and its name contains the pattern. A shell test
 # names its tier and its folders in its third line, and its name must also match $shell_regex. For the others, tests/tiers
 # has the tiers.
 #
 #   selected_meson DIR SUITE...   prints these tests of a build directory, as meson describes them, one a line
+#   for_build LABEL               copies names of such tests, except those that --ci runs only on another build
 #   selected_shell                prints the names of the shell tests, the slow ones first
 #   selected_fuzz                 prints the names of the fuzz targets
 
@@ -14,8 +15,13 @@
 # Copies those lines of the input whose first field names a test of meson in these tiers.
 in_tiers() {
     awk -v tiers=" $tiers " '
-        NR == FNR { if (!/^#/) for (i = 2; i <= NF; i++) tier[$i] = $1; next }
+        NR == FNR { if (!/^#/) for (i = 2; i <= NF; i++) tier[$i] = $1 ~ /^ci-/ ? "ci" : $1; next }
         index(tiers, " " ($1 in tier ? tier[$1] : "quick") " ")' "$top/tests/tiers" -
+}
+
+for_build() {
+    case $tier:$1 in ci:plain) other=ci-asan ;; ci:asan) other=ci-plain ;; *) other=none ;; esac
+    grep -vxF "$(sed -n "s/^$other //p" "$top/tests/tiers" | tr ' ' '\n')"
 }
 
 # A regular expression for the sources of the folder's unit tests.

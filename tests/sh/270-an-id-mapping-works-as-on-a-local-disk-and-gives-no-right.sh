@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: default. Folders: fs/fuse fs/acl
+# Tier: ci. Folders: fs/fuse fs/acl
 # With -o idmap, files behave as on a local disk, through an ID-mapped mount and beside it. A container's root, whose
 # files are stored as root's, is not root for quotas, snapshots and jobs. An older kernel refuses the option.
 . "$(dirname "$0")/lib.sh"

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: default. Folders: cluster/ctl
+# Tier: ci. Folders: cluster/ctl
 # raftfsctl dump: known writes are found in the log and the state of a stopped node; a damaged log is
 # described; a running node and a stranger's directory are refused. Nothing is changed.
 . "$(dirname "$0")/lib.sh"

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: default. Folders: cluster/node
+# Tier: ci. Folders: cluster/node
 # A node whose log is damaged in the middle, whose state cannot be read, or whose log is gone says so,
 # repairs itself from the others, and counts again: then another one may die. A lone node refuses.
 . "$(dirname "$0")/lib.sh"

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: default. Folders: cluster/node
+# Tier: ci. Folders: cluster/node
 # The stores of two nodes of three are damaged at once: first by flipped bytes in their tables, then so that they
 # do not open. The third node repairs both, no process ends, and every value is read back. The only node of a cluster
 # gives an error for the values that a damaged table names, and serves the others.

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: default. Folders: cluster/store
+# Tier: ci. Folders: cluster/store
 # A node whose disk is full: the others go on; when it is the last one, writes fail with ENOSPC and
 # work again once there is space: files were removed, or the disk has grown.
 . "$(dirname "$0")/lib.sh"

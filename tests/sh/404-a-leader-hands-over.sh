@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: default. Folders: cluster/node
+# Tier: ci. Folders: cluster/node
 # SIGTERM to the leader: it hands over before it ends, so the next term is the very next one (an
 # election after a time-out might need more) and a stream of writes sees no error. The same for
 # raftfsctl leader move.

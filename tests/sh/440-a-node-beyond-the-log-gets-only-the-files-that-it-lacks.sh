@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: default. Folders: cluster/node
+# Tier: ci. Folders: cluster/node
 # A node beyond the log catches up while a client writes at half the speed of the transfer. When it
 # has missed more, it is sent only the new files.
 . "$(dirname "$0")/lib.sh"

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: default. Folders: mr/service
+# Tier: ci. Folders: mr/service
 # `output: /path`: the result of a job is there at once when it is done, and readers never see a mix.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: default. Folders: mr/service
+# Tier: ci. Folders: mr/service
 # `every: 1s`: the result of a job stays true while files come, change and go.
 . "$(dirname "$0")/lib.sh"
 need_fuse

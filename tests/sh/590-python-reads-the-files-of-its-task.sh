@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: default. Folders: mr/service mr/task mr/local
+# Tier: ci. Folders: mr/service mr/task mr/local
 # With `feed: files`, a script gives on three nodes what it gives alone on all of the input.
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/jobs.sh"

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: default. Folders: man
+# Tier: ci. Folders: man
 # Every word of each manual's text appears in its rendering, and quotes and brackets close where they seem to.
 . "$(dirname "$0")/lib.sh"
 for tool in python3 mandoc groff; do command -v $tool >/dev/null || skip "no $tool"; done
