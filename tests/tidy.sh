@@ -39,7 +39,7 @@ allow() { # FOLDER: sets $allowed
     cluster/web) allowed="cluster/base cluster/client cluster/http cluster/survey cluster/web" ;;
     cluster/setup | cluster/http) allowed="cluster/base $1" ;;
     cluster/node/callback) allowed="cluster/base cluster/node/callback" ;; # pure
-    cluster/node | cluster/node/*) allowed="cluster/base cluster/raft cluster/store cluster/kv cluster/node cluster/node/link cluster/node/replica cluster/node/txn cluster/node/shard cluster/node/member cluster/node/balance cluster/node/callback cluster/node/flow cluster/node/scrub cluster/node/slow cluster/node/snapshot" ;;
+    cluster/node | cluster/node/*) allowed="cluster/base cluster/raft cluster/store cluster/kv cluster/node cluster/node/link cluster/node/replica cluster/node/txn cluster/node/shard cluster/node/member cluster/node/balance cluster/node/callback cluster/node/flow cluster/node/scrub cluster/node/slow cluster/node/snapshot cluster/node/write" ;;
     cluster/raftfsd) allowed="cluster/base cluster/activity cluster/http cluster/setup cluster/survey cluster/web cluster/node cluster/raftfsd" ;;
     # raft, store and kv: the files of a stopped node (dump).
     cluster/ctl) allowed="cluster/base cluster/activity cluster/client cluster/survey cluster/backup cluster/setup cluster/raft cluster/store cluster/kv cluster/ctl" ;;
@@ -94,7 +94,7 @@ allow() { # FOLDER: sets $allowed
         cluster/node/link/*:cluster/node/* | cluster/node/replica/*:cluster/node/* | cluster/node/member/*:cluster/node/*)
             case $included in
             cluster/node/link/* | cluster/node/replica/* | cluster/node/member/*) ;;
-            cluster/node/impl.h | cluster/node/node.h | cluster/node/part.h) ;;
+            cluster/node/impl.h | cluster/node/node.h | cluster/node/part.h | cluster/node/write/stage.h) ;;
             *) complain "$file may not include $included: let it be a part (part.h)" ;;
             esac
             ;;

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/command.h"
-#include "cluster/node/invalidate.h"
+#include "cluster/node/write/invalidate.h"
 #include "cluster/node/fence.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/replica/cold_read.h"
 #include "cluster/node/replica/damaged_inputs.h"
 #include "cluster/node/replica/space.h"
 #include "cluster/node/shard/export.h"
-#include "cluster/node/turn.h"
+#include "cluster/node/write/turn.h"
 #include "cluster/node/txn/lock_queue.h"
 
 static bool for_members(unsigned cmd)
@@ -94,6 +94,6 @@ int serve_group_command(struct conn *c, uint64_t id, struct bytes body)
     if (m.cmd == KV_CMD_MOVE_DELETE && exports_last_words(g))
         return -ERR_TIMEOUT; /* as if this group was away: other moves do not wait (import.c) */
     if (m.cmd == KV_CMD_OUTCOME)
-        lock_queue_outcome(g->lock_queue, m.body);
+        lock_queue_outcome(g->stages->lock_queue, m.body);
     return group_propose_for(g, c, id, (enum kv_command)m.cmd, m.body);
 }

@@ -42,7 +42,7 @@ static void fence_create(struct group *g)
     struct fence *f = g_new0(struct fence, 1);
     f->group = g;
     g_queue_init(&f->waiting);
-    g->fence = f;
+    g->stages->fence = f;
 }
 
 static void drop_logged(struct fence *f)
@@ -64,7 +64,7 @@ static void fence_forget(struct fence *f)
 
 static void fence_destroy(struct group *g)
 {
-    struct fence *f = g->fence;
+    struct fence *f = g->stages->fence;
     struct waiting *w;
     if (!f)
         return;
@@ -78,7 +78,7 @@ static void fence_destroy(struct group *g)
 
 static void fence_yield(struct group *g)
 {
-    struct fence *f = g->fence;
+    struct fence *f = g->stages->fence;
     struct waiting *w;
     while ((w = g_queue_pop_head(&f->waiting)) != NULL) {
         request_fail(w->request, -ERR_NOT_LEADER, group_hint(f->group), NULL);
@@ -94,7 +94,7 @@ static void fence_hear(struct fence *f);
 bool fence_awaits(struct group *g, struct conn *c, uint64_t id, unsigned type, struct bytes body,
                   uint64_t client)
 {
-    struct fence *f = g->fence;
+    struct fence *f = g->stages->fence;
     if (g->gid == 0 || !g->leading || f->serving || client <= kv_sessions_as_of(g->kv))
         return false;
     struct request *r = g_queue_get_length(&f->waiting) < WAITING_MAX
@@ -114,7 +114,7 @@ bool fence_awaits(struct group *g, struct conn *c, uint64_t id, unsigned type, s
 
 bool fence_reaches(struct group *g, uint64_t as_of)
 {
-    struct fence *f = g->fence;
+    struct fence *f = g->stages->fence;
     if (as_of <= kv_sessions_as_of(g->kv))
         return true;
     f->wanted = MAX(f->wanted, as_of);
@@ -188,7 +188,7 @@ static void fence_hear(struct fence *f)
 
 static void fence_tick(struct group *g)
 {
-    struct fence *f = g->fence;
+    struct fence *f = g->stages->fence;
     if (g_queue_is_empty(&f->waiting) && f->wanted == 0)
         return;
     if (f->wanted <= kv_sessions_as_of(g->kv))
@@ -259,7 +259,7 @@ static void fence_tell(struct told *t)
 
 static void fence_house(struct group *g)
 {
-    struct fence *f = g->fence;
+    struct fence *f = g->stages->fence;
     uint64_t newest, index;
     unsigned n;
     if (g->gid != 0 || !g->leading || group_is_full(g) || kv_fencing(g->kv, &newest) == 0)

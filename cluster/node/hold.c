@@ -33,7 +33,7 @@ static void hold_end(struct group *g)
     if (g->hold->waiter)
         request_fail(g->hold->waiter, -ERR_STALE, 0, NULL);
     g_free(TAKE(g->hold));
-    lock_queue_hold(g->lock_queue, false);
+    lock_queue_hold(g->stages->lock_queue, false);
 }
 
 struct group *hold_led_group(struct conn *c, uint64_t id, uint32_t gid)
@@ -69,7 +69,7 @@ int hold_begin(struct group *g, struct hold_owner owner)
         .number = ++g->last_hold,
         .until = g->node->now + TICKS(HOLD_MS),
     };
-    lock_queue_hold(g->lock_queue, true);
+    lock_queue_hold(g->stages->lock_queue, true);
     return 0;
 }
 
@@ -81,7 +81,7 @@ void hold_release(struct group *g, struct hold_owner owner)
 
 static bool is_quiet(const struct group *g)
 {
-    return lock_queue_quiet(g->lock_queue) && coordinator_quiet(g->coordinator);
+    return lock_queue_quiet(g->stages->lock_queue) && coordinator_quiet(g->coordinator);
 }
 
 /* Only this leader's entries follow, as long as the hold lasts. */

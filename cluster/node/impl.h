@@ -15,6 +15,7 @@
 #include "cluster/base/codec.h"
 #include "cluster/base/log.h"
 #include "cluster/base/msg.h"
+#include "cluster/base/proto/write_stage.h"
 #include "cluster/kv/meta/revoked.h"
 #include "cluster/kv/prefetch.h"
 #include "cluster/node/node.h"
@@ -52,8 +53,11 @@ struct node_counters {
     uint64_t rounds, log_syncs, entries_applied, reads, proposals, refused;
     uint64_t log_sync_us; /* that a write of the log takes, on average of the last ones */
     uint64_t log_sync_bytes; /* that such a write has */
+    struct {
+        uint64_t waits, waited_ms;
+    } stages[WRITE_STAGES];
     uint64_t asks_resent; /* to a node that had them already (link/ask.h) */
-    uint64_t writes_queued, control_frames_sent, relayed_bytes, chains_aborted; /* flow/README.md */
+    uint64_t control_frames_sent, relayed_bytes, chains_aborted; /* flow/README.md */
     uint64_t lease_reads, follower_reads; /* answered so */
     uint64_t apply_backlogs;              /* cold_apply.h: began */
     uint64_t entries_split, log_waits_expired; /* write_once.h */
@@ -116,6 +120,7 @@ struct node {
      * NULL (part.h), what serves a frame, or a read whose read point is there (serve.h), and what
      * hears that a request ends whose change no entry has (invalidate.h). */
     const struct replica_part *const *parts;
+    const struct stage *stages; /* write/path.h */
     void (*on_frame)(struct conn *c, unsigned type, uint64_t id, struct bytes body);
     void (*on_read)(struct group *g, struct request *r, const struct raft_read *read);
     void (*on_unchanged)(struct request *r);
@@ -186,7 +191,7 @@ struct node {
 
     unsigned n_sends; /* snapshot transfers of all groups that have begun */
     size_t request_bytes;
-    size_t queued_write_bytes; /* flow/write_queue.c */
+    size_t queued_write_bytes; /* write/stage.c */
     struct saturation *saturation; /* flow/saturation.h */
     struct slow_disk *slow_disk;   /* these four: slow/ */
     struct slow_link *slow_link;
@@ -220,7 +225,7 @@ struct node {
     struct certs *unlisted; /* cert_list.c: those that wait to be registered; NULL: none yet */
     struct node_times times;
     uint64_t again_ns; /* request.c: when the request came that is being served again; 0: none is */
-    bool again_queued; /* its request.queued */
+    unsigned again_released_by; /* its request.released_by */
 
     /* Ticks at which a member said that this node runs already: first in a row, and last. */
     uint64_t twin_since, twin_told;

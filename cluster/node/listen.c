@@ -3,12 +3,12 @@
 #include "cluster/base/proto/delegation.h"
 #include "cluster/kv/snapshot/clone.h"
 #include "cluster/base/level.h"
-#include "cluster/node/invalidate.h"
+#include "cluster/node/write/invalidate.h"
 #include "cluster/node/fence.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/part.h"
 #include "cluster/node/replica/table.h"
-#include "cluster/node/turn.h"
+#include "cluster/node/write/turn.h"
 
 #define SECONDS_BITS  32 /* of the name of a leadership; the rest is the term */
 #define PROMISED_HEAD 16 /* bytes of a PROMISED before the reply */

@@ -7,7 +7,6 @@
 #include "cluster/node/replica/write_once.h"
 #include "cluster/node/snapshot/reclaim.h"
 #include "cluster/node/snapshot/serve.h"
-#include "cluster/node/invalidate.h"
 #include "cluster/node/balance/balancer.h"
 #include "cluster/node/balance/disk_reports.h"
 #include "cluster/node/balance/shard_sizes.h"
@@ -15,7 +14,6 @@
 #include "cluster/node/fence.h"
 #include "cluster/node/flow/chain.h"
 #include "cluster/node/flow/saturation.h"
-#include "cluster/node/flow/write_queue.h"
 #include "cluster/node/hold.h"
 #include "cluster/node/level_raise.h"
 #include "cluster/node/link/ask.h"
@@ -68,10 +66,13 @@
 #include "cluster/node/shard/write_throttle.h"
 #include "cluster/node/slow/slow_disk.h"
 #include "cluster/node/slow/slow_parts.h"
-#include "cluster/node/turn.h"
 #include "cluster/node/txn/coordinate.h"
 #include "cluster/node/txn/lock_queue.h"
 #include "cluster/node/wait.h"
+#include "cluster/node/write/invalidate.h"
+#include "cluster/node/write/path.h"
+#include "cluster/node/write/turn.h"
+#include "cluster/node/write/write_queue.h"
 
 #define FLUSH_LOG_BYTES  MIB(16)
 #define SEGMENT_BYTES    MIB(64)
@@ -93,6 +94,7 @@ static const struct replica_part *const parts[] = {
     &export_part,        &throttle_part,     &fence_part,        &replica_move_part,
     &snapshot_part,      &refill_part,       &refill_offer_part, &page_repair_part,
     &write_once_part,    &heal_part,         &bootstrap_part,    &lock_queue_part,
+    &stages_part,
     &invalidate_part,    &recall_part,       &listen_part,       &move_verify_part,
     &balancer_part,      &disk_reports_part, &shard_sizes_part,  &repair_throttle_part,
     &write_queue_part,   &chain_part,        &slow_disk_part,
@@ -220,6 +222,7 @@ int node_create(const struct node_config *config, const struct node_env *env, st
     struct node *n = g_new0(struct node, 1);
     n->env = *env;
     n->parts = parts;
+    n->stages = write_stages;
     n->prefetcher.stores = env->stores;
     n->on_frame = serve_frame;
     n->on_read = serve_read;

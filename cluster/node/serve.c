@@ -40,7 +40,7 @@
 #include "cluster/node/replica/read_hang.h"
 #include "cluster/node/shard/controller.h"
 #include "cluster/node/shard/export.h"
-#include "cluster/node/turn.h"
+#include "cluster/node/write/turn.h"
 #include "cluster/node/txn/coordinate.h"
 #include "cluster/node/wait.h"
 

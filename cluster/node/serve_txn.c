@@ -6,8 +6,8 @@
 #include "cluster/kv/snapshot/clone.h"
 #include "cluster/kv/snapshot/marks.h"
 #include "cluster/node/fence.h"
-#include "cluster/node/flow/write_queue.h"
-#include "cluster/node/invalidate.h"
+#include "cluster/node/write/write_queue.h"
+#include "cluster/node/write/invalidate.h"
 #include "cluster/node/link/route.h"
 #include "cluster/node/listen.h"
 #include "cluster/node/member/membership.h"
@@ -20,7 +20,7 @@
 #include "cluster/node/serve.h"
 #include "cluster/node/session.h"
 #include "cluster/node/shard/write_throttle.h"
-#include "cluster/node/turn.h"
+#include "cluster/node/write/turn.h"
 #include "cluster/node/txn/lock_queue.h"
 
 /* The shard that decides where a transaction goes: the lowest that is written, which also keeps the
@@ -44,7 +44,7 @@ static int serve_write(struct group *g, struct conn *c, uint64_t id, const struc
                        struct bytes body)
 {
     struct node *n = g->node;
-    if (kv_serves(g->kv, t) && throttle_holds(g->throttle, c, id, t, body))
+    if (kv_serves(g->kv, t) && throttle_holds(g->stages->throttle, c, id, t, body))
         return 0;
     struct request *r = request_create(n, c, id, MSG_txn, BYTES_NONE);
     if (!r)
@@ -163,7 +163,7 @@ void read_txn(struct group *g, struct request *r, const struct raft_read *read)
         return;
     }
     if (err == -ERR_BUSY) { /* a lock or a delegation: nothing was read */
-        lock_queue_read(g->lock_queue, r, &t);
+        lock_queue_read(g->stages->lock_queue, r, &t);
         return;
     }
     err = damage_read_failed(g, err);

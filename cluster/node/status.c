@@ -285,7 +285,7 @@ static uint32_t fill_counters(struct node *n, struct counter *ret, uint32_t max)
     for (guint i = 0; i < n->groups->len; i++) {
         const struct group *g = g_ptr_array_index(n->groups, i);
         waits += waits_count(g->waits);
-        locked_out += lock_queue_count(g->lock_queue);
+        locked_out += lock_queue_count(g->stages->lock_queue);
     }
     const struct {
         const char *name;
@@ -301,7 +301,7 @@ static uint32_t fill_counters(struct node *n, struct counter *ret, uint32_t max)
         {"write_wait_ms", load.write_ms},
         {"write_queue_bytes", n->queued_write_bytes},
         {"asks_resent", c->asks_resent},
-        {"writes_queued", c->writes_queued},
+        {"writes_queued", c->stages[STAGE_WINDOW].waits},
         {"control_frames_sent", c->control_frames_sent},
         {"relayed_bytes", c->relayed_bytes},
         {"chains_aborted", c->chains_aborted},

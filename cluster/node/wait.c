@@ -99,7 +99,7 @@ static void wait_for_lock(struct wait_table *w, struct request *r, struct bytes 
 {
     struct kv_read read = {.op = KV_GET, .key = key};
     const struct msg_txn txn = {.n_reads = 1, .reads = &read};
-    lock_queue_read(w->group->lock_queue, r, &txn);
+    lock_queue_read(w->group->stages->lock_queue, r, &txn);
 }
 
 static void wait_answer(struct request *r, int got, const struct msg_txn_reply *reply)

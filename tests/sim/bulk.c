@@ -115,11 +115,11 @@ void bulk_count(struct sim_node *sn)
 {
     struct sim_counters *c = &sn->sim->counters;
     struct node_counters *from = &sn->node->counters;
-    c->writes_queued += from->writes_queued;
+    c->writes_queued += from->stages[STAGE_WINDOW].waits;
     c->control_frames += from->control_frames_sent;
     c->relayed += from->relayed_bytes > 0;
     c->chains_aborted += from->chains_aborted;
-    from->writes_queued = from->control_frames_sent = 0;
+    from->stages[STAGE_WINDOW].waits = from->control_frames_sent = 0;
     from->relayed_bytes = from->chains_aborted = 0;
 }
 

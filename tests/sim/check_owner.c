@@ -184,7 +184,7 @@ static bool is_drained(const struct sim *s, const struct group *g)
     const struct kv *kv = g->kv;
     uint64_t newest;
     unsigned records, decisions;
-    if (coordinator_attempts(g->coordinator) > 0 || lock_queue_count(g->lock_queue) > 0 || moves(s, kv))
+    if (coordinator_attempts(g->coordinator) > 0 || lock_queue_count(g->stages->lock_queue) > 0 || moves(s, kv))
         return false;
     (void)kv_records(kv, &records);
     (void)kv_decisions(kv, &decisions);
@@ -218,7 +218,7 @@ void check_owner_say(struct sim *s)
             s,
             "group %u: %u attempts, %zu wait for locks, %u prepared, %u records, %u decisions, "
             "%zu sessions to be fenced%s%s",
-            gid, coordinator_attempts(g->coordinator), lock_queue_count(g->lock_queue), kv_prepared(kv),
+            gid, coordinator_attempts(g->coordinator), lock_queue_count(g->stages->lock_queue), kv_prepared(kv),
             records, decisions, kv_fencing(kv, &newest), moves(s, kv) ? ", shards on their way" : "",
             is_home(s, g) ? "" : ", replicas on their way");
     }

@@ -27,7 +27,7 @@ enum request_kind {
     ASK_TURN_END,
 };
 
-/* The turn of one of an object's cells (cluster/node/turn.h). */
+/* The turn of one of an object's cells (cluster/node/write/turn.h). */
 struct client_turn {
     uint64_t number; /* 0: none */
     unsigned object, cell;

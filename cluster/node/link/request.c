@@ -13,7 +13,7 @@ struct request *request_create(struct node *n, struct conn *c, uint64_t id, unsi
     r->id = id;
     r->type = type;
     r->began_ns = n->again_ns ? n->again_ns : n->env.mono_ns(n->env.ctx);
-    r->queued = n->again_queued;
+    r->released_by = n->again_released_by;
     if (body.n > 0)
         r->body = buf_copy(body);
     n->request_bytes += body.n;
@@ -28,6 +28,7 @@ void request_destroy(struct request *r)
         return;
     struct node *n = r->node;
     struct conn *c = g_hash_table_lookup(n->conns, &r->token);
+    ASSERT(!r->parked);
     if (r->change && n->on_unchanged)
         n->on_unchanged(r);
     if (r->on_end)
@@ -87,12 +88,12 @@ void request_serve(struct request *r)
     unsigned type = r->type;
     uint64_t id = r->id;
     n->again_ns = r->began_ns;
-    n->again_queued = r->queued;
+    n->again_released_by = r->released_by;
     request_destroy(r);
     arena_reset(&n->scratch);
     if (c)
         n->on_frame(c, type, id, buf_bytes(body));
     n->again_ns = 0;
-    n->again_queued = false;
+    n->again_released_by = 0;
     buf_unref(body);
 }

@@ -21,7 +21,8 @@ struct request {
     uint32_t gid;  /* of the group that it was given to */
     bool anywhere; /* a read that a follower may serve */
     bool tried;    /* a read that has been evaluated before (replica/cold_read.h) */
-    bool queued;   /* a write that has had its turn (flow/write_queue.h) */
+    unsigned released_by;  /* a bit for each stage that has resumed it (write/stage.h) */
+    struct parked *parked; /* while it waits at a stage; else NULL */
     uint64_t
         lock_until;   /* tick; 0: it has met no lock, else its patience with locks (lock_queue.h) */
     uint64_t change;  /* of clients' keys, that no entry has yet (invalidate.h); 0: none */

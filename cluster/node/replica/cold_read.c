@@ -34,7 +34,7 @@ static void cold_read_destroy(struct cold_read *w)
 
 static struct request *unpark(struct cold_read *w)
 {
-    g_queue_unlink(&w->group->cold_reads->parked, &w->link);
+    g_queue_unlink(&w->group->stages->cold_reads->parked, &w->link);
     return TAKE(w->request);
 }
 
@@ -50,7 +50,7 @@ static void serve_again(struct prefetch *p)
 {
     struct cold_read *w = container_of(p, struct cold_read, prefetch);
     struct group *g = w->group;
-    struct cold_reads *all = g->cold_reads;
+    struct cold_reads *all = g->stages->cold_reads;
     const struct raft_read read = w->read;
     if (g->node->ending)
         return;
@@ -67,7 +67,7 @@ static void serve_again(struct prefetch *p)
 
 struct prefetch *cold_read_prefetch(struct group *g)
 {
-    struct cold_reads *all = g->cold_reads;
+    struct cold_reads *all = g->stages->cold_reads;
     if (!all->serving) {
         struct cold_read *w = all->serving = g_new0(struct cold_read, 1);
         w->group = g;
@@ -94,7 +94,7 @@ struct prefetch *cold_read_prefetch_for(struct group *g, struct request *r, cons
 /* `r` may be NULL: there was no room for it. False: it is not parked. */
 static bool park(struct group *g, struct request *r, const struct raft_read *read)
 {
-    struct cold_read *w = TAKE(g->cold_reads->serving);
+    struct cold_read *w = TAKE(g->stages->cold_reads->serving);
     if (!r || g->node->prefetcher.n_running >= COLD_READS_MAX) {
         cold_read_destroy(w);
         return false;
@@ -104,7 +104,7 @@ static bool park(struct group *g, struct request *r, const struct raft_read *rea
     w->has_read_point = read != NULL;
     if (read)
         w->read = *read;
-    g_queue_push_tail_link(&g->cold_reads->parked, &w->link);
+    g_queue_push_tail_link(&g->stages->cold_reads->parked, &w->link);
     prefetch_start(&w->prefetch, false);
     return true;
 }
@@ -129,28 +129,28 @@ int cold_read_park_frame(struct group *g, struct conn *c, uint64_t id, unsigned 
 
 static void cold_reads_create(struct group *g)
 {
-    g->cold_reads = g_new0(struct cold_reads, 1);
+    g->stages->cold_reads = g_new0(struct cold_reads, 1);
 }
 
 static void cold_reads_destroy(struct group *g)
 {
     struct cold_read *w;
-    while ((w = g_queue_peek_head(&g->cold_reads->parked)) != NULL)
+    while ((w = g_queue_peek_head(&g->stages->cold_reads->parked)) != NULL)
         request_destroy(give_up(w));
-    cold_read_destroy(g->cold_reads->serving);
-    g_free(g->cold_reads);
+    cold_read_destroy(g->stages->cold_reads->serving);
+    g_free(g->stages->cold_reads);
 }
 
 static void cold_reads_fail(struct group *g, int err)
 {
     struct cold_read *w;
-    while ((w = g_queue_peek_head(&g->cold_reads->parked)) != NULL)
+    while ((w = g_queue_peek_head(&g->stages->cold_reads->parked)) != NULL)
         request_fail(give_up(w), err, group_hint(g), NULL);
 }
 
 static void cold_reads_conn_gone(struct group *g, uint64_t token)
 {
-    for (GList *l = g->cold_reads->parked.head, *next; l; l = next) {
+    for (GList *l = g->stages->cold_reads->parked.head, *next; l; l = next) {
         struct cold_read *w = l->data;
         next = l->next;
         if (w->request->token == token)

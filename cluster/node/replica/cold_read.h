@@ -13,8 +13,7 @@
 #pragma once
 
 #include "cluster/kv/nowait.h"
-#include "cluster/node/link/conn.h"
-#include "cluster/node/replica/group.h"
+#include "cluster/node/write/stage.h"
 
 /* With so many fetches of the node under way, a request that needs another is BUSY. One spinning
  * disk takes some seconds for them. */

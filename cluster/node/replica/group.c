@@ -23,6 +23,7 @@
 #include "cluster/node/replica/upkeep.h"
 #include "cluster/node/replica/store_full.h"
 #include "cluster/node/replica/table.h"
+#include "cluster/node/write/stage.h"
 
 /* --- start ------------------------------------------------------------------------------------ */
 
@@ -230,6 +231,7 @@ int group_open(struct node *n, uint32_t gid, const struct wal_group *w,
     g->new_reads = g_ptr_array_new();
     g->sends = g_ptr_array_new();
     cold_apply_init(g);
+    g->stages = g_new0(struct stages, 1);
     PARTS_CALL(g, create);
     int err = open_state(g, origin ? origin : &(struct group_origin){0}, msg);
     if (err == 0)
@@ -288,6 +290,7 @@ void group_destroy(struct group *g)
     raft_destroy(g->raft);
     group_close_state(g);
     g_queue_clear_full(&g->marks, g_free);
+    g_free(g->stages);
     g_free(g->dir);
     g_free(g);
 }

@@ -25,7 +25,6 @@
 #include "cluster/node/replica/thrift_trial.h"
 
 struct wait_table;
-struct cold_reads;
 struct snap_recv;
 struct checkpoint;
 struct bootstrap;
@@ -37,13 +36,9 @@ struct coordinator;
 struct imports;
 struct exports;
 struct repair_throttle;
-struct throttle;
-struct fence;
 struct replica_move;
-struct lock_queue;
 struct listening;
 struct recalls;
-struct turns;
 struct session_clock;
 struct checks;
 struct scrub;
@@ -153,28 +148,22 @@ struct group {
     uint64_t last_read_ctx;
     struct thrift_trial trial;
     bool is_thrifty; /* in this tick */
-    struct cold_reads *cold_reads;
+    struct stages *stages; /* write/stage.h */
     struct wait_table *waits;
     struct session_clock *sessions;
     struct coordinator *coordinator;
     struct imports *imports;
-    struct throttle *throttle;
-    struct write_queue *write_queue;
     struct chain *chain;
     struct exports *exports;
     struct repair_throttle *repair_throttle;
-    struct fence *fence;
     struct replica_move *replica_move;
     struct bootstrap *bootstrap;
     struct heal *heal; /* these three: NULL unless this replica leads group 0 */
     struct balancer *balancer;
     struct disk_reports *disk_reports;
     struct shard_sizes *shard_sizes;
-    struct lock_queue *lock_queue;
     struct listening *listening;
     struct recalls *recalls;
-    struct turns *turns;
-    GQueue early; /* struct request: what came before `leading` (invalidate.h) */
     struct checks *checks;
     struct readiness *readiness;
     struct scrub *scrub;

@@ -109,7 +109,7 @@ static int read_piece(struct group *g, struct request *r, const struct raft_read
         request_fail(r, err, 0, NULL);
         return err;
     }
-    throttle_piece(g->throttle, m->shard, piece_bytes(&piece), piece.ends_pass);
+    throttle_piece(g->stages->throttle, m->shard, piece_bytes(&piece), piece.ends_pass);
     *ret = piece;
     return 0;
 }

@@ -42,12 +42,12 @@ static void throttle_create(struct group *g)
     struct throttle *p = g_new0(struct throttle, 1);
     p->group = g;
     g_queue_init(&p->waiting);
-    g->throttle = p;
+    g->stages->throttle = p;
 }
 
 static void throttle_yield(struct group *g)
 {
-    struct throttle *p = g->throttle;
+    struct throttle *p = g->stages->throttle;
     struct throttled *h;
     while ((h = g_queue_pop_head(&p->waiting)) != NULL) {
         request_fail(h->request, -ERR_NOT_LEADER, group_hint(p->group), NULL);
@@ -58,7 +58,7 @@ static void throttle_yield(struct group *g)
 
 static void throttle_destroy(struct group *g)
 {
-    struct throttle *p = g->throttle;
+    struct throttle *p = g->stages->throttle;
     struct throttled *h;
     if (!p)
         return;
@@ -156,7 +156,7 @@ static bool may_go(struct throttle *p, const struct throttled *h)
 
 static void throttle_tick(struct group *g)
 {
-    struct throttle *p = g->throttle;
+    struct throttle *p = g->stages->throttle;
     for (unsigned i = p->n; i > 0; i--)
         if (is_over(p, &p->all[i - 1]))
             p->all[i - 1] = p->all[--p->n];

@@ -12,8 +12,7 @@
  */
 #pragma once
 
-#include "cluster/node/link/conn.h"
-#include "cluster/node/replica/group.h"
+#include "cluster/node/write/stage.h"
 
 extern const struct replica_part throttle_part;
 

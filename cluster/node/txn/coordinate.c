@@ -270,7 +270,7 @@ static int await_own(struct attempt *a, const struct msg_txn *t, bool holds)
     struct msg_txn own;
     const struct lock_claim claim = {a->id, a->age, a->until, holds, on_own_free, a};
     part_of(t, a->owners.map, 0, &arena, &own);
-    return lock_queue_await(c->group->lock_queue, &own, &claim, &a->waiting);
+    return lock_queue_await(c->group->stages->lock_queue, &own, &claim, &a->waiting);
 }
 
 static void fill_votes(const struct attempt *a, struct arena *arena, struct msg_decide *m)

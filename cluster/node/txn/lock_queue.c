@@ -2,7 +2,7 @@
 #include "cluster/node/txn/lock_queue.h"
 #include "cluster/kv/delegations.h"
 #include "cluster/kv/two_phase/locks.h"
-#include "cluster/node/invalidate.h"
+#include "cluster/node/write/invalidate.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/member/clocks.h"
 #include "cluster/node/part.h"
@@ -89,7 +89,7 @@ static void lock_queue_create(struct group *g)
     /* The key is the head of a struct aged. */
     q->ages = g_hash_table_new_full(txid_hash, txid_equal, g_free, NULL);
     q->freed = g_hash_table_new_full(txid_hash, txid_equal, g_free, NULL);
-    g->lock_queue = q;
+    g->stages->lock_queue = q;
 }
 
 /* --- the lists -------------------------------------------------------------------------------- */
@@ -149,7 +149,7 @@ static void forget_proposed(struct lock_queue *q)
 
 static void lock_queue_destroy(struct group *g)
 {
-    struct lock_queue *q = g->lock_queue;
+    struct lock_queue *q = g->stages->lock_queue;
     if (!q)
         return;
     while (q->waiting.head) {
@@ -351,7 +351,7 @@ static void lock_wait_decode(struct lock_wait *h)
 
 void lock_queue_txn(struct group *g, struct request *r, const struct msg_txn *t, struct bytes body)
 {
-    struct lock_queue *q = g->lock_queue;
+    struct lock_queue *q = g->stages->lock_queue;
     const struct txid nobody = {0};
     struct txid by;
     if (!q->held && !meets(q, t, &nobody, &by) && !recall_for(q->group, t)) {
@@ -419,7 +419,7 @@ static int decode_prepare(struct lock_wait *h)
 
 void lock_queue_prepare(struct group *g, struct request *r)
 {
-    struct lock_queue *q = g->lock_queue;
+    struct lock_queue *q = g->stages->lock_queue;
     struct lock_wait *h = lock_wait_new(q, LOCK_WAIT_PREPARE, r->body, r);
     int err = decode_prepare(h);
     if (err < 0) {
@@ -508,7 +508,7 @@ bool lock_queue_quiet(const struct lock_queue *q)
 
 static void lock_queue_released(struct group *g, const struct txid *id)
 {
-    struct lock_queue *q = g->lock_queue;
+    struct lock_queue *q = g->stages->lock_queue;
     g_hash_table_remove(q->ages, id);
     if (lock_queue_count(q) == 0)
         return;
@@ -518,13 +518,13 @@ static void lock_queue_released(struct group *g, const struct txid *id)
 
 static void lock_queue_shard_changed(struct group *g, unsigned shard)
 {
-    struct lock_queue *q = g->lock_queue;
+    struct lock_queue *q = g->stages->lock_queue;
     q->all = q->marked = lock_queue_count(q) > 0;
 }
 
 static void lock_queue_applied(struct group *g)
 {
-    struct lock_queue *q = g->lock_queue;
+    struct lock_queue *q = g->stages->lock_queue;
     uint64_t changes = kv_delegations(g->kv)->changes;
     if (q->delegation_changes == changes)
         return;
@@ -586,7 +586,7 @@ static bool lock_queue_answered(struct group *g, struct request *r,
                                 const struct entry_result *result)
 {
     struct bytes data = result->data;
-    struct lock_queue *q = g->lock_queue;
+    struct lock_queue *q = g->stages->lock_queue;
     const struct lock_wait *first = g_queue_peek_head(&q->proposed);
     uint16_t status;
     if (first && first->request == r) {
@@ -603,12 +603,12 @@ static bool lock_queue_answered(struct group *g, struct request *r,
 
 static bool lock_queue_has_work(const struct group *g)
 {
-    return g->lock_queue->marked;
+    return g->stages->lock_queue->marked;
 }
 
 static void lock_queue_propose(struct group *g)
 {
-    struct lock_queue *q = g->lock_queue;
+    struct lock_queue *q = g->stages->lock_queue;
     if (!q->marked)
         return;
     for (GList *l = q->waiting.head, *next; l; l = next) {
@@ -631,7 +631,7 @@ static void lock_queue_propose(struct group *g)
 
 static void lock_queue_tick(struct group *g)
 {
-    struct lock_queue *q = g->lock_queue;
+    struct lock_queue *q = g->stages->lock_queue;
     uint64_t now = g->node->now;
     for (GList *l = q->waiting.head, *next; l; l = next) {
         struct lock_wait *h = l->data;
@@ -650,7 +650,7 @@ static void lock_queue_tick(struct group *g)
 /* Fails all but the coordinator's attempts: the coordinator takes those out itself. */
 static void lock_queue_fail(struct group *g, int err)
 {
-    struct lock_queue *q = g->lock_queue;
+    struct lock_queue *q = g->stages->lock_queue;
     for (GList *l = q->waiting.head, *next; l; l = next) {
         struct lock_wait *h = l->data;
         next = l->next;
@@ -664,7 +664,7 @@ static void lock_queue_fail(struct group *g, int err)
 
 static void lock_queue_drop_conn(struct group *g, uint64_t token)
 {
-    struct lock_queue *q = g->lock_queue;
+    struct lock_queue *q = g->stages->lock_queue;
     for (GList *l = q->waiting.head, *next; l; l = next) {
         struct lock_wait *h = l->data;
         next = l->next;

@@ -31,8 +31,7 @@
  */
 #pragma once
 
-#include "cluster/node/link/conn.h"
-#include "cluster/node/replica/group.h"
+#include "cluster/node/write/stage.h"
 
 #define LOCK_PATIENCE_MS 2000
 /* While locks are held elsewhere: others wait for these. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* One ranking decides who leads (member/fitness.h). tests/sim/slow_parts.c tests how a node is found slow. */
-#include "cluster/node/flow/write_queue.h"
+#include "cluster/node/write/write_queue.h"
 #include "cluster/node/member/fitness.h"
 #include "cluster/node/slow/verdict.h"
 #include "tests/unit/node/refill_scene.h"

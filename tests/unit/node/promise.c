@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What a leader promised to a mount does not change before the mount knows (cluster/node/invalidate.h). */
+/* What a leader promised to a mount does not change before the mount knows (cluster/node/write/invalidate.h). */
 #include "cluster/base/level.h"
 #include "cluster/node/callback/callbacks.h"
 #include "cluster/node/replica/group.h"

@@ -91,9 +91,9 @@ TEST(a_deletion_on_a_full_disk_does_not_wait_for_a_move)
     struct kv_write remove = {.op = KV_DELETE, .key = multi_key(c, SHARD, "k")};
     const struct msg_txn t = {.n_writes = 1, .writes = &remove};
     for (unsigned pass = 0; pass < 20; pass++)
-        throttle_piece(g->throttle, SHARD, 0, true);
+        throttle_piece(g->stages->throttle, SHARD, 0, true);
     g->node->low_space = true;
-    assert_false(throttle_holds(g->throttle, NULL, 1, &t, BYTES_NONE));
+    assert_false(throttle_holds(g->stages->throttle, NULL, 1, &t, BYTES_NONE));
     cluster_destroy(c);
 }
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Clients take turns at a row (cluster/node/turn.h). */
-#include "cluster/node/turn.h"
+/* Clients take turns at a row (cluster/node/write/turn.h). */
+#include "cluster/node/write/turn.h"
 #include "tests/unit/kv/claim.h"
 #include "tests/unit/node/bank.h"
 #include "tests/unit/node/mount.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Slow clients get longer turns, but fewer (cluster/node/turn_pace.h). */
-#include "cluster/node/turn_pace.h"
+/* Slow clients get longer turns, but fewer (cluster/node/write/turn_pace.h). */
+#include "cluster/node/write/turn_pace.h"
 #include "cluster/base/limits.h"
 #include "tests/lib/t.h"
 

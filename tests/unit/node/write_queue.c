@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Large writes at a leader whose disk does not keep up (flow/write_queue.h). */
-#include "cluster/node/flow/write_queue.h"
+/* Large writes at a leader whose disk does not keep up (write/write_queue.h). */
+#include "cluster/node/write/write_queue.h"
 #include "cluster/node/hold.h"
 #include "tests/unit/kv/claim.h"
 #include "tests/unit/node/cluster.h"

@@ -21,9 +21,8 @@
  */
 #pragma once
 
-#include "cluster/node/link/conn.h"
-#include "cluster/node/replica/group.h"
-#include "cluster/node/turn_pace.h"
+#include "cluster/node/write/stage.h"
+#include "cluster/node/write/turn_pace.h"
 
 #define TURN_BAN_MS    10000
 #define TURN_QUEUE_MAX 256 /* requests that wait for one row */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cluster/node/invalidate.h"
+#include "cluster/node/write/invalidate.h"
 #include "cluster/base/proto/delegation.h"
 #include "cluster/kv/snapshot/clone.h"
 #include "cluster/node/callback/callbacks.h"
@@ -162,46 +162,48 @@ void invalidate_cancel(struct request *r)
 
 int invalidate_defer(struct group *g, struct conn *c, uint64_t id, unsigned type, struct bytes body)
 {
-    struct request *r = g_queue_get_length(&g->early) < CHANGES_WAITING_MAX
-                            ? request_create(g->node, c, id, type, body)
-                            : NULL;
+    struct request *r =
+        g_queue_get_length(&g->stages->parked[STAGE_NEW_LEADER]) < CHANGES_WAITING_MAX
+            ? request_create(g->node, c, id, type, body)
+            : NULL;
     if (!r)
         return -ERR_BUSY;
     r->gid = g->gid;
-    g_queue_push_tail(&g->early, r);
+    g_queue_push_tail(&g->stages->parked[STAGE_NEW_LEADER], r);
     return 0;
 }
 
 static void change_create(struct group *g)
 {
-    g_queue_init(&g->early);
+    g_queue_init(&g->stages->parked[STAGE_NEW_LEADER]);
 }
 
 static void change_destroy(struct group *g)
 {
     struct request *r;
-    while ((r = g_queue_pop_head(&g->early)) != NULL)
+    while ((r = g_queue_pop_head(&g->stages->parked[STAGE_NEW_LEADER])) != NULL)
         request_destroy(r);
 }
 
 static void change_yield(struct group *g)
 {
     struct request *r;
-    while ((r = g_queue_pop_head(&g->early)) != NULL)
+    while ((r = g_queue_pop_head(&g->stages->parked[STAGE_NEW_LEADER])) != NULL)
         request_fail(r, -ERR_NOT_LEADER, group_hint(g), NULL);
 }
 
 /* Serving a request may put it back into the queue. */
 static void change_tick(struct group *g)
 {
-    for (guint n = g->leading ? g_queue_get_length(&g->early) : 0; n > 0; n--)
-        request_serve(g_queue_pop_head(&g->early));
+    for (guint n = g->leading ? g_queue_get_length(&g->stages->parked[STAGE_NEW_LEADER]) : 0; n > 0;
+         n--)
+        request_serve(g_queue_pop_head(&g->stages->parked[STAGE_NEW_LEADER]));
 }
 
 /* A leadership that was won and lost in one round ends without `yield`. */
 static bool change_has_work(const struct group *g)
 {
-    return !g_queue_is_empty((GQueue *)&g->early) && !group_is_leader(g);
+    return !g_queue_is_empty((GQueue *)&g->stages->parked[STAGE_NEW_LEADER]) && !group_is_leader(g);
 }
 
 static void change_propose(struct group *g)

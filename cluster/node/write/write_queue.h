@@ -12,8 +12,7 @@
  */
 #pragma once
 
-#include "cluster/node/link/conn.h"
-#include "cluster/node/replica/group.h"
+#include "cluster/node/write/stage.h"
 
 #define LARGE_WRITE_BYTES     KIB(64)
 #define WRITE_QUEUE_BYTES_MAX MIB(96) /* of all groups of a node */

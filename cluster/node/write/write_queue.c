@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cluster/node/flow/write_queue.h"
+#include "cluster/node/write/write_queue.h"
 #include "cluster/base/net/delay_window.h"
 #include "cluster/base/proto/delegation.h"
 #include "cluster/node/flow/chain.h"
@@ -48,7 +48,7 @@ static uint64_t now_ns(const struct node *n)
 
 static void count_proposed(struct group *g, struct request *r, raft_index index)
 {
-    struct write_queue *q = g->write_queue;
+    struct write_queue *q = g->stages->write_queue;
     unsigned count;
     const uint64_t bytes = raft_entries(g->raft, index, index, UINT64_MAX, &count)->data->len;
     if (bytes < LARGE_WRITE_BYTES)
@@ -62,14 +62,14 @@ static void count_proposed(struct group *g, struct request *r, raft_index index)
         .proposed_ns = now_ns(g->node),
         .is_alone = q->in_flight == bytes && !saturation_delays(g),
     };
-    q->is_overtaken |= !r->queued && q->waiting.length > 0;
+    q->is_overtaken |= !(r->released_by & 1U << STAGE_WINDOW) && q->waiting.length > 0;
     g_queue_push_tail(&q->entries, g_memdup2(&e, sizeof(e)));
 }
 
 /* An entry also has to be on this node's disk, which could else fall ever further behind. */
 static void count_committed(struct group *g)
 {
-    struct write_queue *q = g->write_queue;
+    struct write_queue *q = g->stages->write_queue;
     const struct large_entry *e;
     struct raft_status s;
     if (q->in_flight == 0)
@@ -98,7 +98,7 @@ static bool is_held(const struct group *g)
 static struct request *dequeue(struct group *g, GList *link)
 {
     g_autofree struct queued_write *w = link->data;
-    g_queue_delete_link(&g->write_queue->waiting, link);
+    g_queue_delete_link(&g->stages->write_queue->waiting, link);
     g->node->queued_write_bytes -= w->body->len;
     g->node->request_bytes += w->body->len;
     w->request->body = w->body;
@@ -124,8 +124,8 @@ static void drop_copy(struct request *copy, const struct conn *c, uint64_t id)
 static uint64_t take_turn(struct group *g, const struct conn *c, uint64_t id,
                           const struct msg_txn *t, size_t bytes)
 {
-    uint64_t turn = g->write_queue->turn;
-    for (GList *l = g->write_queue->waiting.head; l; l = l->next) {
+    uint64_t turn = g->stages->write_queue->turn;
+    for (GList *l = g->stages->write_queue->waiting.head; l; l = l->next) {
         const struct queued_write *w = l->data;
         if (w->session != t->client)
             continue;
@@ -142,14 +142,14 @@ int write_queue_admit(struct group *g, struct conn *c, uint64_t id, const struct
                       struct bytes body)
 {
     struct node *n = g->node;
-    struct write_queue *q = g->write_queue;
+    struct write_queue *q = g->stages->write_queue;
     if (body.n < LARGE_WRITE_BYTES)
         return 0;
     chain_note_writer(g, t->client, c->machine);
     /* The batches of a delegation have an order, and a recall may wait for them. So they are never queued. */
     if (delegation_is_used(t))
         return fitness_holds_writes(g) ? -ERR_BUSY : 0;
-    if (n->again_queued ||
+    if (stage_has_released(g, STAGE_WINDOW) ||
         (q->waiting.length == 0 && !is_held(g) && delay_window_is_open(&q->window, q->in_flight)))
         return 0;
     struct queued_write w = {
@@ -159,11 +159,11 @@ int write_queue_admit(struct group *g, struct conn *c, uint64_t id, const struct
     if (!w.request)
         return -ERR_BUSY;
     w.request->gid = g->gid;
-    w.request->queued = true;
+    w.request->released_by |= 1U << STAGE_WINDOW;
     w.request->time = &n->times.write_queue;
     w.body = buf_copy(body);
     n->queued_write_bytes += body.n;
-    n->counters.writes_queued++;
+    n->counters.stages[STAGE_WINDOW].waits++;
     g_queue_insert_sorted(&q->waiting, g_memdup2(&w, sizeof(w)), by_turn, NULL);
     return WRITE_QUEUED;
 }
@@ -172,7 +172,7 @@ int write_queue_admit(struct group *g, struct conn *c, uint64_t id, const struct
  * nothing is proposed, so all writes would leave the queue, and enter the log together afterwards. */
 static bool may_release(const struct group *g)
 {
-    const struct write_queue *q = g->write_queue;
+    const struct write_queue *q = g->stages->write_queue;
     if (q->waiting.length == 0)
         return false;
     if (!group_is_leader(g)) /* its disk is full; they go on, to be refused */
@@ -182,7 +182,7 @@ static bool may_release(const struct group *g)
 
 static void release(struct group *g)
 {
-    struct write_queue *q = g->write_queue;
+    struct write_queue *q = g->stages->write_queue;
     count_committed(g);
     while (may_release(g)) {
         q->turn = ((const struct queued_write *)q->waiting.head->data)->turn;
@@ -201,7 +201,7 @@ void write_queues_release(struct node *n)
 
 static void reset(struct group *g, int err)
 {
-    struct write_queue *q = g->write_queue;
+    struct write_queue *q = g->stages->write_queue;
     while (q->waiting.head)
         request_fail(dequeue(g, q->waiting.head), err, group_hint(g), NULL);
     g_queue_clear_full(&q->entries, g_free);
@@ -211,7 +211,7 @@ static void reset(struct group *g, int err)
 
 static void drop_of_conn(struct group *g, uint64_t token)
 {
-    for (GList *l = g->write_queue->waiting.head, *next; l; l = next) {
+    for (GList *l = g->stages->write_queue->waiting.head, *next; l; l = next) {
         next = l->next;
         if (((const struct queued_write *)l->data)->request->token == token)
             request_destroy(dequeue(g, l));
@@ -220,16 +220,16 @@ static void drop_of_conn(struct group *g, uint64_t token)
 
 static void queue_create(struct group *g)
 {
-    g->write_queue = g_new0(struct write_queue, 1);
+    g->stages->write_queue = g_new0(struct write_queue, 1);
     reset(g, 0);
 }
 
 static void queue_destroy(struct group *g)
 {
-    while (g->write_queue->waiting.head)
-        request_destroy(dequeue(g, g->write_queue->waiting.head));
+    while (g->stages->write_queue->waiting.head)
+        request_destroy(dequeue(g, g->stages->write_queue->waiting.head));
     reset(g, 0);
-    g_free(TAKE(g->write_queue));
+    g_free(TAKE(g->stages->write_queue));
 }
 
 const struct replica_part write_queue_part = {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cluster/node/turn.h"
+#include "cluster/node/write/turn.h"
 #include "cluster/kv/delegations.h"
-#include "cluster/node/invalidate.h"
+#include "cluster/node/write/invalidate.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/link/route.h"
 #include "cluster/node/listen.h"
@@ -62,8 +62,8 @@ static uint64_t now_ns(const struct group *g)
 
 static struct row *row_find(const struct group *g, struct bytes key)
 {
-    for (guint i = 0; key.n == CALLBACK_UNIT && i < g->turns->rows->len; i++) {
-        struct row *w = g->turns->rows->pdata[i];
+    for (guint i = 0; key.n == CALLBACK_UNIT && i < g->stages->turns->rows->len; i++) {
+        struct row *w = g->stages->turns->rows->pdata[i];
         if (memcmp(w->key, key.p, key.n) == 0)
             return w;
     }
@@ -81,7 +81,7 @@ static struct row *row_add(struct group *g)
     w->group = g;
     w->queue = g_array_new(FALSE, FALSE, sizeof(struct turn));
     turn_paces_init(&w->paces);
-    g_ptr_array_add(g->turns->rows, w);
+    g_ptr_array_add(g->stages->turns->rows, w);
     return w;
 }
 
@@ -89,8 +89,8 @@ static struct row *row_add(struct group *g)
 static struct row *row_recycle(struct group *g)
 {
     struct row *oldest = NULL;
-    for (guint i = 0; i < g->turns->rows->len; i++) {
-        struct row *w = g->turns->rows->pdata[i];
+    for (guint i = 0; i < g->stages->turns->rows->len; i++) {
+        struct row *w = g->stages->turns->rows->pdata[i];
         if (is_idle(w) && (!oldest || w->paces.used_ns < oldest->paces.used_ns))
             oldest = w;
     }
@@ -105,7 +105,7 @@ static struct row *row_need(struct group *g, struct bytes key)
     struct row *w = row_find(g, key);
     if (w || key.n != CALLBACK_UNIT)
         return w;
-    w = g->turns->rows->len < TURN_ROWS_MAX ? row_add(g) : row_recycle(g);
+    w = g->stages->turns->rows->len < TURN_ROWS_MAX ? row_add(g) : row_recycle(g);
     if (w)
         memcpy(w->key, key.p, key.n);
     return w;
@@ -173,8 +173,8 @@ static bool is_settled(const struct row *w)
 
 static bool is_banned(const struct group *g, uint64_t client)
 {
-    for (guint i = 0; i < g->turns->bans->len; i++)
-        if (g_array_index(g->turns->bans, struct ban, i).client == client)
+    for (guint i = 0; i < g->stages->turns->bans->len; i++)
+        if (g_array_index(g->stages->turns->bans, struct ban, i).client == client)
             return true;
     return false;
 }
@@ -183,7 +183,7 @@ static void ban(struct group *g, uint64_t client)
 {
     const struct ban b = {client, g->node->now + TICKS(TURN_BAN_MS)};
     if (!is_banned(g, client))
-        g_array_append_val(g->turns->bans, b);
+        g_array_append_val(g->stages->turns->bans, b);
 }
 
 static bool others_wait(const struct row *w)
@@ -477,9 +477,9 @@ void read_turn_end(struct group *g, struct request *r, const struct raft_read *r
 
 static void turn_create(struct group *g)
 {
-    g->turns = g_new0(struct turns, 1);
-    g->turns->rows = g_ptr_array_new_with_free_func(row_destroy);
-    g->turns->bans = g_array_new(FALSE, FALSE, sizeof(struct ban));
+    g->stages->turns = g_new0(struct turns, 1);
+    g->stages->turns->rows = g_ptr_array_new_with_free_func(row_destroy);
+    g->stages->turns->bans = g_array_new(FALSE, FALSE, sizeof(struct ban));
 }
 
 static void drop(struct group *g, struct request *r, int err)
@@ -493,8 +493,8 @@ static void drop(struct group *g, struct request *r, int err)
 /* err 0: nobody is answered. The rows stay, for a read in one of their steps may be the cause. */
 static void turn_fail(struct group *g, int err)
 {
-    for (guint i = 0; i < g->turns->rows->len; i++) {
-        struct row *w = g->turns->rows->pdata[i];
+    for (guint i = 0; i < g->stages->turns->rows->len; i++) {
+        struct row *w = g->stages->turns->rows->pdata[i];
         w->state = ROW_FREE;
         drop(g, TAKE(w->holder.read), err);
         while (w->queue->len > 0)
@@ -506,31 +506,31 @@ static void turn_fail(struct group *g, int err)
 
 static void turn_destroy(struct group *g)
 {
-    if (!g->turns)
+    if (!g->stages->turns)
         return;
     turn_fail(g, 0);
-    g_ptr_array_free(g->turns->rows, TRUE);
-    g_array_free(g->turns->bans, TRUE);
-    g_free(TAKE(g->turns));
+    g_ptr_array_free(g->stages->turns->rows, TRUE);
+    g_array_free(g->stages->turns->bans, TRUE);
+    g_free(TAKE(g->stages->turns));
 }
 
 /* Forgets what is old. Bans are in the order of their times. */
 static void turn_tick(struct group *g)
 {
-    GArray *bans = g->turns->bans;
+    GArray *bans = g->stages->turns->bans;
     while (bans->len > 0 && g_array_index(bans, struct ban, 0).until <= g->node->now)
         g_array_remove_index(bans, 0);
-    for (guint i = g->turns->rows->len; i-- > 0;) {
-        struct row *w = g->turns->rows->pdata[i];
+    for (guint i = g->stages->turns->rows->len; i-- > 0;) {
+        struct row *w = g->stages->turns->rows->pdata[i];
         if (turn_paces_expire(&w->paces, now_ns(g)) && is_idle(w))
-            g_ptr_array_remove_index_fast(g->turns->rows, i);
+            g_ptr_array_remove_index_fast(g->stages->turns->rows, i);
     }
 }
 
 static bool turn_has_work(const struct group *g)
 {
-    for (guint i = 0; i < g->turns->rows->len; i++)
-        if (can_step(g->turns->rows->pdata[i]))
+    for (guint i = 0; i < g->stages->turns->rows->len; i++)
+        if (can_step(g->stages->turns->rows->pdata[i]))
             return true;
     return false;
 }
@@ -538,9 +538,9 @@ static bool turn_has_work(const struct group *g)
 /* Turns expire here and not in a tick: after a pause of this node, the write may be among its input. */
 static void turn_propose(struct group *g)
 {
-    for (guint i = 0; i < g->turns->rows->len; i++)
-        while (can_step(g->turns->rows->pdata[i]))
-            step(g->turns->rows->pdata[i]);
+    for (guint i = 0; i < g->stages->turns->rows->len; i++)
+        while (can_step(g->stages->turns->rows->pdata[i]))
+            step(g->stages->turns->rows->pdata[i]);
 }
 
 const struct replica_part turn_part = {

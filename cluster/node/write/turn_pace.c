@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cluster/node/turn_pace.h"
+#include "cluster/node/write/turn_pace.h"
 
 #include "cluster/base/limits.h"
 
