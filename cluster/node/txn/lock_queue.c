@@ -3,7 +3,6 @@
 #include "cluster/kv/delegations.h"
 #include "cluster/kv/two_phase/locks.h"
 #include "cluster/node/write/invalidate.h"
-#include "cluster/node/link/request.h"
 #include "cluster/node/member/clocks.h"
 #include "cluster/node/part.h"
 #include "cluster/node/recall.h"
@@ -44,6 +43,7 @@ struct lock_wait {
     bool delegated; /* it met a delegation, and `by` says nothing */
     lock_queue_go *go;
     void *ctx;
+    struct parked *parked; /* while it is in `waiting` or `trying` */
     GQueue *in; /* the list that it is in */
     GList link;
 };
@@ -127,13 +127,37 @@ static void put_by_age(struct lock_wait *h)
     h->in = list;
 }
 
+static void unpark(struct lock_wait *h)
+{
+    if (h->parked)
+        (void)stage_unpark(TAKE(h->parked));
+}
+
 /* Leaves the request to the caller. */
 static void lock_wait_free(struct lock_wait *h)
 {
+    unpark(h);
     take_out(h);
     buf_unref(h->body);
     arena_finish(&h->arena);
     g_free(h);
+}
+
+static void on_cancel(void *record)
+{
+    struct lock_wait *h = record;
+    h->parked = NULL;
+    lock_wait_free(h);
+}
+
+static void park(struct lock_wait *h)
+{
+    const struct write_request w = {.kind = h->kind == LOCK_WAIT_READ ? WRITE_NONE : WRITE_TXN,
+                                    .request = h->request};
+    h->parked = stage_park(h->queue->group, &w, STAGE_LOCK);
+    ASSERT(h->parked); /* the request has its body already */
+    h->parked->on_cancel = on_cancel;
+    h->parked->record = h;
 }
 
 /* Forgets the PREPAREs that are in the log and not applied, and all ages. */
@@ -152,11 +176,7 @@ static void lock_queue_destroy(struct group *g)
     struct lock_queue *q = g->stages->lock_queue;
     if (!q)
         return;
-    while (q->waiting.head) {
-        struct lock_wait *h = q->waiting.head->data;
-        request_destroy(h->request);
-        lock_wait_free(h);
-    }
+    stage_cancel_all(g, STAGE_LOCK, 0);
     forget_proposed(q);
     locks_finish(&q->locks);
     g_hash_table_destroy(q->ages);
@@ -255,6 +275,7 @@ static void lock_wait_go_on(struct lock_wait *h)
     struct request *r = h->request;
     lock_queue_go *go = h->go;
     void *ctx = h->ctx;
+    unpark(h);
     switch (h->kind) {
     case LOCK_WAIT_PREPARE:
         propose_prepare(h);
@@ -305,6 +326,7 @@ static bool lock_wait_enter(struct lock_wait *h)
     if (lock_queue_count(q) >= LOCK_WAITS_MAX || !may_wait(h))
         return false;
     q->group->node->counters.lock_waits += !h->delegated;
+    park(h);
     put_by_age(h);
     return true;
 }
@@ -429,8 +451,10 @@ void lock_queue_prepare(struct group *g, struct request *r)
     }
     struct lock_wait *same = find_prepare(q, &h->id);
     if (same) { /* the coordinator sent it again: the new request gets the answer */
+        unpark(same);
         request_destroy(same->request);
         same->request = r;
+        park(same);
         lock_wait_free(h);
         return;
     }
@@ -447,10 +471,8 @@ void lock_queue_outcome(struct lock_queue *q, struct bytes outcome)
         return;
     const struct txid id = {m.gid, m.term, m.n};
     struct lock_wait *h = find_prepare(q, &id);
-    if (!h)
-        return;
-    request_fail(h->request, -ERR_STALE, 0, NULL);
-    lock_wait_free(h);
+    if (h)
+        stage_cancel(h->parked, -ERR_STALE);
 }
 
 /* --- attempts --------------------------------------------------------------------------------- */
@@ -654,25 +676,10 @@ static void lock_queue_fail(struct group *g, int err)
     for (GList *l = q->waiting.head, *next; l; l = next) {
         struct lock_wait *h = l->data;
         next = l->next;
-        if (!h->request)
-            continue;
-        request_fail(h->request, err, group_hint(q->group), NULL);
-        lock_wait_free(h);
+        if (h->request)
+            stage_cancel(h->parked, err);
     }
     forget_proposed(q);
-}
-
-static void lock_queue_drop_conn(struct group *g, uint64_t token)
-{
-    struct lock_queue *q = g->stages->lock_queue;
-    for (GList *l = q->waiting.head, *next; l; l = next) {
-        struct lock_wait *h = l->data;
-        next = l->next;
-        if (!h->request || h->request->token != token)
-            continue;
-        request_destroy(h->request);
-        lock_wait_free(h);
-    }
 }
 
 const struct replica_part lock_queue_part = {
@@ -680,7 +687,6 @@ const struct replica_part lock_queue_part = {
     .destroy = lock_queue_destroy,
     .tick = lock_queue_tick,
     .fail = lock_queue_fail,
-    .conn_gone = lock_queue_drop_conn,
     .has_work = lock_queue_has_work,
     .propose = lock_queue_propose,
     .applied = lock_queue_applied,
