@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/command.h"
-#include "cluster/node/write/invalidate.h"
 #include "cluster/node/fence.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/replica/cold_read.h"
@@ -66,7 +65,7 @@ static int serve_change(struct group *g, struct conn *c, uint64_t id,
     if (prepare)
         turn_prepare(g, r, part, m->wait);
     else
-        invalidate_freeze(g, r, m);
+        stages_continue(g, r, STAGE_INVALIDATION);
     return 0;
 }
 

@@ -105,11 +105,11 @@ static void on_gone(void *ctx, uint64_t client)
 
 static void on_go(void *ctx, void *change, int err)
 {
-    struct listening *l = ctx;
-    if (err == -ERR_STOPPED)
-        request_destroy(change);
+    const struct request *r = change;
+    if (err == 0)
+        stage_resume(r->parked);
     else
-        invalidate_done(l->group, change, err);
+        stage_cancel(r->parked, err == -ERR_STOPPED ? 0 : err);
 }
 
 static const struct callbacks_ops ops = {.go = on_go, .answer = on_answer, .gone = on_gone};

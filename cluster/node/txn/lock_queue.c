@@ -2,7 +2,6 @@
 #include "cluster/node/txn/lock_queue.h"
 #include "cluster/kv/delegations.h"
 #include "cluster/kv/two_phase/locks.h"
-#include "cluster/node/write/invalidate.h"
 #include "cluster/node/member/clocks.h"
 #include "cluster/node/part.h"
 #include "cluster/node/recall.h"
@@ -286,7 +285,7 @@ static void lock_wait_go_on(struct lock_wait *h)
         else if (r->change)
             (void)propose(g, KV_CMD_TXN, buf_bytes(h->body), r);
         else /* it was taken back: its change ended with its first entry */
-            invalidate_txn(g, r, &h->t, buf_bytes(h->body));
+            stages_continue(g, r, STAGE_INVALIDATION);
         lock_wait_free(h);
         return;
     case LOCK_WAIT_READ:

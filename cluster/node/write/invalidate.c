@@ -3,12 +3,9 @@
 #include "cluster/base/proto/delegation.h"
 #include "cluster/kv/snapshot/clone.h"
 #include "cluster/node/callback/callbacks.h"
-#include "cluster/node/link/request.h"
 #include "cluster/node/listen.h"
 #include "cluster/node/part.h"
 #include "cluster/node/replica/table.h"
-#include "cluster/node/txn/coordinate.h"
-#include "cluster/node/txn/lock_queue.h"
 
 /* So many wait in one group at once, for mounts or for its first entry; beyond that they are BUSY. */
 #define CHANGES_WAITING_MAX 4096
@@ -45,110 +42,60 @@ static size_t keys_of(const struct msg_txn *t, struct bytes keys[TXN_WRITES_MAX]
     return n;
 }
 
-/* True: go on, with the body in the caller's hands. False: the request was taken over; invalidate_done is
- * called, or it was refused. */
-static bool ask(struct group *g, struct request *r, struct bytes body, uint64_t client,
-                const struct bytes *keys, size_t n)
+static int ask(struct group *g, struct write_request *w, const struct bytes *keys, size_t n)
 {
     struct callbacks *c = listen_callbacks(g);
+    struct request *r = w->request;
     bool go = false;
     ASSERT(g->leading && r->change == 0);
     bool crowded = callbacks_waiting(c) >= CHANGES_WAITING_MAX;
     if (!crowded)
-        r->change = callbacks_change(c, client, keys, n, r, &go);
-    if (!go)
-        group_touch(g); /* the mounts are told in this round */
-    if (crowded || (!go && !request_keep(r, body)))
-        request_fail(r, -ERR_BUSY, 0, NULL);
-    return go;
+        r->change = callbacks_change(c, w->txn.client, keys, n, r, &go);
+    if (go)
+        return 0;
+    group_touch(g); /* the mounts are told in this round */
+    return !crowded && stage_park(g, w, STAGE_INVALIDATION) ? STAGE_TAKEN : STAGE_FULL;
 }
 
 /* The holder will change the listed ids without asking, so others must drop all their units now. */
-static bool ask_for_take(struct group *g, struct request *r, const struct msg_txn *t,
-                         struct bytes body)
+static int ask_for_take(struct group *g, struct write_request *w)
 {
-    const struct kv_write *w = &t->writes[0];
+    const struct kv_write *take = &w->txn.writes[0];
     struct arena a CLEANUP(arena_finish) = {0};
     struct delegation_claim claim;
-    int err = delegation_claim_decode(w->value, &a, &claim);
+    int err = delegation_claim_decode(take->value, &a, &claim);
     ASSERT(err == 0); /* kv_check has accepted it */
-    if (callbacks_crowded(listen_callbacks(g))) {
-        request_fail(r, -ERR_BUSY, 0, NULL);
-        return false;
-    }
+    if (callbacks_crowded(listen_callbacks(g)))
+        return STAGE_FULL;
     size_t n = claim.n_ids * claim.tags.n;
     struct bytes *units = arena_array(&a, n, sizeof(*units));
     for (size_t i = 0; i < n; i++)
-        units[i] = delegation_key(arena_alloc(&a, DELEGATION_KEY), get_be16(w->key.p),
+        units[i] = delegation_key(arena_alloc(&a, DELEGATION_KEY), get_be16(take->key.p),
                                   claim.tags.p[i % claim.tags.n], claim.ids[i / claim.tags.n]);
-    return ask(g, r, body, t->client, units, n);
+    return ask(g, w, units, n);
 }
 
-static bool ask_for(struct group *g, struct request *r, const struct msg_txn *t, struct bytes body)
-{
-    if (delegation_is_take(t))
-        return ask_for_take(g, r, t, body);
-    struct bytes keys[TXN_WRITES_MAX];
-    size_t n = callbacks_listeners(listen_callbacks(g)) ? keys_of(t, keys) : 0;
-    return ask(g, r, body, t->client, keys, n);
-}
-
-/* --- from the mounts to the locks ------------------------------------------------------------- */
-
-static void txn_goes_on(struct group *g, struct request *r, const struct msg_txn *t,
-                        struct bytes body)
-{
-    if (kv_serves(g->kv, t))
-        lock_queue_txn(g, r, t, body);
-    else
-        coordinate(g, r, t, body);
-}
-
-void invalidate_txn(struct group *g, struct request *r, const struct msg_txn *t, struct bytes body)
-{
-    if (ask_for(g, r, t, body))
-        txn_goes_on(g, r, t, body);
-}
-
-void invalidate_prepare(struct group *g, struct request *r, const struct msg_txn *part)
-{
-    if (ask_for(g, r, part, buf_bytes(r->body)))
-        lock_queue_prepare(g, r);
-}
-
-void invalidate_freeze(struct group *g, struct request *r, const struct msg_group_command *m)
+/* The shard will change in another group, which does not know who has cached its keys. */
+static int ask_for_freeze(struct group *g, struct write_request *w)
 {
     struct msg_shard_move move;
     uint8_t shard[CALLBACK_SHARD] = {0};
     const struct bytes key = bytes_of(shard, sizeof(shard));
-    if (dec_shard_move(m->body, &g->node->scratch, &move) < 0 ||
-        move.shard >= g->node->config.shards) {
-        request_fail(r, -ERR_INVALID, 0, NULL);
-        return;
-    }
+    if (dec_shard_move(w->command.body, &g->node->scratch, &move) < 0 ||
+        move.shard >= g->node->config.shards)
+        return -ERR_INVALID;
     put_be16(shard, move.shard);
-    if (ask(g, r, buf_bytes(r->body), 0, &key, 1))
-        (void)group_propose(g, KV_CMD_MOVE_FREEZE, m->body, r);
+    return ask(g, w, &key, 1);
 }
 
-void invalidate_done(struct group *g, struct request *r, int err)
+int invalidate_admit(struct group *g, struct write_request *w)
 {
-    struct arena a CLEANUP(arena_finish) = {0};
-    struct msg_group_command m;
-    struct msg_txn t;
-    if (err < 0) {
-        request_fail(r, err, group_hint(g), NULL);
-        return;
-    }
-    struct bytes body = buf_bytes(r->body);
-    err = r->type == MSG_txn ? dec_txn(body, &a, &t) : dec_group_command(body, &a, &m);
-    ASSERT(err == 0); /* it was decoded when it came */
-    if (r->type == MSG_txn)
-        txn_goes_on(g, r, &t, body);
-    else if (m.cmd == KV_CMD_PREPARE)
-        lock_queue_prepare(g, r);
-    else
-        (void)group_propose(g, (enum kv_command)m.cmd, m.body, r);
+    if (w->kind == WRITE_FREEZE)
+        return ask_for_freeze(g, w);
+    if (delegation_is_take(&w->txn))
+        return ask_for_take(g, w);
+    struct bytes keys[TXN_WRITES_MAX];
+    return ask(g, w, keys, callbacks_listeners(listen_callbacks(g)) ? keys_of(&w->txn, keys) : 0);
 }
 
 void invalidate_cancel(struct request *r)

@@ -25,16 +25,8 @@ extern const struct replica_part invalidate_part;
 NODISCARD int invalidate_defer(struct group *g, struct conn *c, uint64_t id, unsigned type,
                                struct bytes body);
 
-/* Each takes the request over, and answers it now or later; g is `leading`. The transaction t, which
- * kv_check has accepted and `body` holds, is for g, or for several groups that g coordinates. */
-void invalidate_txn(struct group *g, struct request *r, const struct msg_txn *t, struct bytes body);
-/* A GROUP_COMMAND (the request's body) with a PREPARE of this part, which kv_check has accepted. */
-void invalidate_prepare(struct group *g, struct request *r, const struct msg_txn *part);
-/* One with a MOVE_FREEZE: its shard is served here no longer, and changes elsewhere. */
-void invalidate_freeze(struct group *g, struct request *r, const struct msg_group_command *m);
-
-/* The mounts know, or err (callbacks_ops.go). */
-void invalidate_done(struct group *g, struct request *r, int err);
+/* g is `leading`, and kv_check has accepted the transaction. listen.c resumes or cancels what is parked. */
+stage_fn invalidate_admit;
 /* For node.on_unchanged: the request ends, and no entry has its change. */
 void invalidate_cancel(struct request *r);
 

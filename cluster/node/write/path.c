@@ -2,6 +2,7 @@
 #include "cluster/node/write/path.h"
 #include "cluster/node/txn/coordinate.h"
 #include "cluster/node/txn/lock_queue.h"
+#include "cluster/node/write/invalidate.h"
 
 /* Each of these takes the request over. A FREEZE needs no locks. */
 static int lock_and_propose(struct group *g, struct write_request *w)
@@ -20,6 +21,9 @@ static int lock_and_propose(struct group *g, struct write_request *w)
 /* --- the table -------------------------------------------------------------------------------- */
 
 const struct stage write_stages[WRITE_STAGES] = {
+    [STAGE_INVALIDATION] = {.kinds = WRITE_TXN | WRITE_PREPARE | WRITE_FREEZE,
+                            .admit = invalidate_admit,
+                            .resume = RESUME_AT_NEXT},
     [STAGE_LOCK] = {.kinds = WRITE_TXN | WRITE_PREPARE | WRITE_FREEZE,
                     .admit = lock_and_propose,
                     .resume = RESUME_BY_STAGE,

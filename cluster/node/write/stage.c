@@ -128,13 +128,13 @@ static void resume_at_start(struct request *r, enum write_stage from)
     request_serve(r);
 }
 
-static void resume_at(struct group *g, struct request *r, enum write_stage stage)
+void stages_continue(struct group *g, struct request *r, enum write_stage first)
 {
     struct arena a CLEANUP(arena_finish) = {0};
     struct write_request w = {.type = r->type, .request = r, .body = buf_bytes(r->body)};
     const bool decoded = write_request_decode(&w, &a);
     ASSERT(decoded); /* as when it arrived */
-    (void)stages_run(g, &w, stage);
+    (void)stages_run(g, &w, first);
 }
 
 void stage_resume(struct parked *p)
@@ -145,7 +145,7 @@ void stage_resume(struct parked *p)
     if (g->node->stages[stage].resume == RESUME_AT_START)
         resume_at_start(stage_unpark(p), stage);
     else
-        resume_at(g, stage_unpark(p), stage + 1);
+        stages_continue(g, stage_unpark(p), stage + 1);
 }
 
 void stage_resume_ready(struct group *g, enum write_stage stage,

@@ -98,6 +98,8 @@ NODISCARD bool write_request_decode(struct write_request *w, struct arena *a);
 /* Passes w through the stages from `first` on, and takes it over. An error, which the caller must answer, is returned
  * only if w has no request yet. */
 int stages_run(struct group *g, struct write_request *w, enum write_stage first);
+/* The same for a request that has its body, and has passed the stages before `first`. */
+void stages_continue(struct group *g, struct request *r, enum write_stage first);
 /* Passes w through this stage alone. Returns 0, STAGE_TAKEN or an error. */
 NODISCARD int stage_pass(struct group *g, struct write_request *w, enum write_stage stage);
 

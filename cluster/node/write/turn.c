@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/write/turn.h"
 #include "cluster/kv/delegations.h"
-#include "cluster/node/write/invalidate.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/link/route.h"
 #include "cluster/node/listen.h"
@@ -240,23 +239,6 @@ static void answer(struct group *g, struct request *read)
     read_txn(g, read, &(const struct raft_read){0});
 }
 
-static void resume_write(struct group *g, struct request *r)
-{
-    struct arena a CLEANUP(arena_finish) = {0};
-    struct msg_group_command m;
-    struct msg_prepare prepare = {.part = buf_bytes(r->body)};
-    struct msg_txn t;
-    const bool decoded =
-        (r->type == MSG_txn || (dec_group_command(buf_bytes(r->body), &a, &m) == 0 &&
-                                dec_prepare(m.body, &a, &prepare) == 0)) &&
-        dec_txn(prepare.part, &a, &t) == 0;
-    ASSERT(decoded); /* as when it came */
-    if (r->type == MSG_txn)
-        invalidate_txn(g, r, &t, buf_bytes(r->body));
-    else
-        invalidate_prepare(g, r, &t);
-}
-
 static void end_turn(struct row *w)
 {
     w->state = ROW_FREE;
@@ -264,7 +246,7 @@ static void end_turn(struct row *w)
     if (w->holder.read)
         answer(w->group, TAKE(w->holder.read));
     while (w->writes.length > 0)
-        resume_write(w->group, g_queue_pop_head(&w->writes));
+        stages_continue(w->group, g_queue_pop_head(&w->writes), STAGE_INVALIDATION);
     group_touch(w->group);
 }
 
@@ -352,7 +334,8 @@ void turn_txn(struct group *g, struct request *r, const struct msg_txn *t, struc
     if (delay(g, r, t, body))
         return;
     note_write(g, t);
-    invalidate_txn(g, r, t, body);
+    struct write_request w = {.kind = WRITE_TXN, .request = r, .body = body, .txn = *t};
+    (void)stages_run(g, &w, STAGE_INVALIDATION);
 }
 
 void turn_prepare(struct group *g, struct request *r, const struct msg_txn *part, unsigned wait)
@@ -360,7 +343,7 @@ void turn_prepare(struct group *g, struct request *r, const struct msg_txn *part
     if (wait == PREPARE_WAITS && delay(g, r, part, buf_bytes(r->body)))
         return;
     note_write(g, part);
-    invalidate_prepare(g, r, part);
+    stages_continue(g, r, STAGE_INVALIDATION);
 }
 
 bool turn_is_awaited(const struct group *g, struct bytes key, uint64_t client)
