@@ -6,7 +6,6 @@
 #include "cluster/node/replica/damaged_inputs.h"
 #include "cluster/node/replica/space.h"
 #include "cluster/node/shard/export.h"
-#include "cluster/node/write/turn.h"
 #include "cluster/node/txn/lock_queue.h"
 
 static bool for_members(unsigned cmd)
@@ -32,22 +31,10 @@ static bool for_members(unsigned cmd)
     }
 }
 
-/* The transaction in a PREPARE. It is empty for other commands, and for a PREPARE that does not
- * decode (lock_queue_prepare refuses that). */
-static struct msg_txn prepared_part(struct node *n, const struct msg_group_command *m)
+static int serve_change(struct group *g, struct write_request *w)
 {
-    struct msg_prepare prepare;
-    struct msg_txn part;
-    if (m->cmd != KV_CMD_PREPARE || dec_prepare(m->body, &n->scratch, &prepare) < 0 ||
-        dec_txn(prepare.part, &n->scratch, &part) < 0)
-        return (struct msg_txn){0};
-    return part;
-}
-
-static int serve_change(struct group *g, struct conn *c, uint64_t id,
-                        const struct msg_group_command *m, const struct msg_txn *part,
-                        struct bytes body)
-{
+    const struct msg_group_command *m = &w->command;
+    const struct msg_txn *part = &w->txn;
     bool prepare = m->cmd == KV_CMD_PREPARE;
     int err = prepare ? kv_check(g->kv, part) : 0;
     if (err == 0 && prepare)
@@ -55,26 +42,18 @@ static int serve_change(struct group *g, struct conn *c, uint64_t id,
     if (err == 0 && prepare)
         err = m->wait & PREPARE_OF_BATCH ? space_check_owed(g, part) : space_check(g, part, true);
     if (err == STORE_MISS)
-        return cold_read_park_frame(g, c, id, MSG_group_command, body);
+        return cold_read_park_frame(g, w->conn, w->id, w->type, w->body);
     if (err < 0)
         return err;
-    struct request *r = request_create(g->node, c, id, MSG_group_command, body);
-    if (!r)
-        return -ERR_BUSY;
-    r->gid = g->gid;
-    if (prepare)
-        turn_prepare(g, r, part, m->wait);
-    else
-        stages_continue(g, r, STAGE_INVALIDATION);
-    return 0;
+    return stages_run(g, w, STAGE_TURN);
 }
 
 int serve_group_command(struct conn *c, uint64_t id, struct bytes body)
 {
-    struct node *n = c->node;
-    struct msg_group_command m;
-    if (dec_group_command(body, &n->scratch, &m) < 0)
+    struct write_request w = {.conn = c, .id = id, .type = MSG_group_command, .body = body};
+    if (!write_request_decode(&w, &c->node->scratch))
         return MALFORMED;
+    const struct msg_group_command m = w.command;
     if (!for_members(m.cmd))
         return -ERR_INVALID;
     struct group *g = group_asked(c, id, m.gid);
@@ -85,11 +64,10 @@ int serve_group_command(struct conn *c, uint64_t id, struct bytes body)
         group_refuse(g, c, id);
         return 0;
     }
-    const struct msg_txn part = prepared_part(n, &m);
-    if (fence_awaits(g, c, id, MSG_group_command, body, part.client))
+    if (fence_awaits(g, c, id, MSG_group_command, body, w.txn.client))
         return 0;
     if (m.cmd == KV_CMD_PREPARE || m.cmd == KV_CMD_MOVE_FREEZE)
-        return serve_change(g, c, id, &m, &part, body);
+        return serve_change(g, &w);
     if (m.cmd == KV_CMD_MOVE_DELETE && exports_last_words(g))
         return -ERR_TIMEOUT; /* as if this group was away: other moves do not wait (import.c) */
     if (m.cmd == KV_CMD_OUTCOME)

@@ -20,7 +20,6 @@
 #include "cluster/node/serve.h"
 #include "cluster/node/session.h"
 #include "cluster/node/shard/write_throttle.h"
-#include "cluster/node/write/turn.h"
 #include "cluster/node/txn/lock_queue.h"
 
 /* The shard that decides where a transaction goes: the lowest that is written, which also keeps the
@@ -43,16 +42,11 @@ static bool txn_shard(const struct msg_txn *t, unsigned *ret)
 static int serve_write(struct group *g, struct conn *c, uint64_t id, const struct msg_txn *t,
                        struct bytes body)
 {
-    struct node *n = g->node;
     if (kv_serves(g->kv, t) && throttle_holds(g->stages->throttle, c, id, t, body))
         return 0;
-    struct request *r = request_create(n, c, id, MSG_txn, BYTES_NONE);
-    if (!r)
-        return -ERR_BUSY;
-    r->gid = g->gid;
-    r->time = &n->times.write;
-    turn_txn(g, r, t, body);
-    return 0;
+    struct write_request w = {
+        .kind = WRITE_TXN, .conn = c, .id = id, .type = MSG_txn, .body = body, .txn = *t};
+    return stages_run(g, &w, STAGE_TURN);
 }
 
 static int check_space(struct group *g, const struct msg_txn *t)

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/write/turn.h"
 #include "cluster/kv/delegations.h"
-#include "cluster/node/link/request.h"
 #include "cluster/node/link/route.h"
 #include "cluster/node/listen.h"
 #include "cluster/node/part.h"
@@ -39,7 +38,7 @@ struct row {
     uint64_t since_ns;  /* when the state began */
     raft_index last;    /* the end of the log then */
     GArray *queue;      /* struct turn, the oldest first */
-    GQueue writes;      /* struct request: they wait for the end of this turn */
+    GQueue writes;      /* struct parked: they wait for the end of this turn */
     struct turn_paces paces;
 };
 
@@ -246,7 +245,7 @@ static void end_turn(struct row *w)
     if (w->holder.read)
         answer(w->group, TAKE(w->holder.read));
     while (w->writes.length > 0)
-        stages_continue(w->group, g_queue_pop_head(&w->writes), STAGE_INVALIDATION);
+        stage_resume(g_queue_pop_head(&w->writes));
     group_touch(w->group);
 }
 
@@ -296,8 +295,8 @@ static void step(struct row *w)
 
 /* --- writes ----------------------------------------------------------------------------------- */
 
-/* True: r was taken over. The holder of one of the rows waits for no other, so there is no cycle. */
-static bool delay(struct group *g, struct request *r, const struct msg_txn *t, struct bytes body)
+/* The row for whose turn t must wait, or NULL. The holder of one of the rows waits for no other, so there is no cycle. */
+static struct row *row_in_the_way(const struct group *g, const struct msg_txn *t)
 {
     struct row *taken = NULL;
     for (uint32_t i = 0; i < t->n_writes; i++) {
@@ -305,13 +304,10 @@ static bool delay(struct group *g, struct request *r, const struct msg_txn *t, s
         if (!w || w->state == ROW_FREE)
             continue;
         if (w->holder.client == t->client && w->state == ROW_GRANTED)
-            return false;
+            return NULL;
         taken = w;
     }
-    if (!taken || is_full(taken) || delegation_is_used(t) || !request_keep(r, body))
-        return false;
-    g_queue_push_tail(&taken->writes, r);
-    return true;
+    return taken && !delegation_is_used(t) ? taken : NULL;
 }
 
 /* t is about to go on towards the log. */
@@ -329,21 +325,17 @@ static void note_write(struct group *g, const struct msg_txn *t)
     }
 }
 
-void turn_txn(struct group *g, struct request *r, const struct msg_txn *t, struct bytes body)
+int turn_admit(struct group *g, struct write_request *w)
 {
-    if (delay(g, r, t, body))
-        return;
-    note_write(g, t);
-    struct write_request w = {.kind = WRITE_TXN, .request = r, .body = body, .txn = *t};
-    (void)stages_run(g, &w, STAGE_INVALIDATION);
-}
-
-void turn_prepare(struct group *g, struct request *r, const struct msg_txn *part, unsigned wait)
-{
-    if (wait == PREPARE_WAITS && delay(g, r, part, buf_bytes(r->body)))
-        return;
-    note_write(g, part);
-    stages_continue(g, r, STAGE_INVALIDATION);
+    const bool may_wait = w->kind == WRITE_TXN || w->command.wait == PREPARE_WAITS;
+    struct row *row = may_wait ? row_in_the_way(g, &w->txn) : NULL;
+    struct parked *p = row && !is_full(row) ? stage_park(g, w, STAGE_TURN) : NULL;
+    if (!p) {
+        note_write(g, &w->txn);
+        return row ? STAGE_FULL : 0;
+    }
+    g_queue_push_tail(&row->writes, p);
+    return STAGE_TAKEN;
 }
 
 bool turn_is_awaited(const struct group *g, struct bytes key, uint64_t client)
@@ -483,7 +475,7 @@ static void turn_fail(struct group *g, int err)
         while (w->queue->len > 0)
             drop(g, dequeue(w, 0).read, err);
         while (w->writes.length > 0)
-            drop(g, g_queue_pop_head(&w->writes), err);
+            stage_cancel(g_queue_pop_head(&w->writes), err);
     }
 }
 

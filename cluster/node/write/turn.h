@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * turn.h - clients that read a row, and then write it under a compare, take turns.
+ * turn.h - queues clients that update the same row, so that the nearest does not always win.
  *
- * Otherwise the nearest client wins every race. A read (TURN_READ) may ask for the *turn* of its first
+ * Such a client reads the row, and then writes it under a compare.
+ * A read (TURN_READ) may ask for the *turn* of its first
  * key. The leader answers such reads in order, each after the changes of the row that are under way.
  * From the answer until that client's write is applied or has failed, other clients' writes of the row
  * wait. They go before the next turn. A turn also ends by TURN_END, or when it expires.
@@ -30,10 +31,7 @@
 
 extern const struct replica_part turn_part;
 
-/* These stand before invalidate_txn and invalidate_prepare, and have their contracts. `wait` is that of
- * the GROUP_COMMAND. */
-void turn_txn(struct group *g, struct request *r, const struct msg_txn *t, struct bytes body);
-void turn_prepare(struct group *g, struct request *r, const struct msg_txn *part, unsigned wait);
+stage_fn turn_admit;
 
 /* Whether a promise of this row to the client would only delay others: it is slow, or they wait to change the row after
  * a turn that was asked for as `paced`. Turns of lock rows are not, because a lock delegation needs its promise. */
