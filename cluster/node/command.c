@@ -1,12 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/command.h"
 #include "cluster/node/fence.h"
-#include "cluster/node/link/request.h"
-#include "cluster/node/replica/cold_read.h"
-#include "cluster/node/replica/damaged_inputs.h"
-#include "cluster/node/replica/space.h"
 #include "cluster/node/shard/export.h"
 #include "cluster/node/txn/lock_queue.h"
+#include "cluster/node/write/stage.h"
 
 static bool for_members(unsigned cmd)
 {
@@ -31,23 +28,6 @@ static bool for_members(unsigned cmd)
     }
 }
 
-static int serve_change(struct group *g, struct write_request *w)
-{
-    const struct msg_group_command *m = &w->command;
-    const struct msg_txn *part = &w->txn;
-    bool prepare = m->cmd == KV_CMD_PREPARE;
-    int err = prepare ? kv_check(g->kv, part) : 0;
-    if (err == 0 && prepare)
-        err = inputs_check(g, part);
-    if (err == 0 && prepare)
-        err = m->wait & PREPARE_OF_BATCH ? space_check_owed(g, part) : space_check(g, part, true);
-    if (err == STORE_MISS)
-        return cold_read_park_frame(g, w->conn, w->id, w->type, w->body);
-    if (err < 0)
-        return err;
-    return stages_run(g, w, STAGE_TURN);
-}
-
 int serve_group_command(struct conn *c, uint64_t id, struct bytes body)
 {
     struct write_request w = {.conn = c, .id = id, .type = MSG_group_command, .body = body};
@@ -67,7 +47,7 @@ int serve_group_command(struct conn *c, uint64_t id, struct bytes body)
     if (fence_awaits(g, c, id, MSG_group_command, body, w.txn.client))
         return 0;
     if (m.cmd == KV_CMD_PREPARE || m.cmd == KV_CMD_MOVE_FREEZE)
-        return serve_change(g, &w);
+        return stages_run(g, &w, STAGE_SHARD_MOVE);
     if (m.cmd == KV_CMD_MOVE_DELETE && exports_last_words(g))
         return -ERR_TIMEOUT; /* as if this group was away: other moves do not wait (import.c) */
     if (m.cmd == KV_CMD_OUTCOME)

@@ -13,13 +13,10 @@
 #include "cluster/node/member/membership.h"
 #include "cluster/node/replica/cold_read.h"
 #include "cluster/node/replica/damage.h"
-#include "cluster/node/replica/damaged_inputs.h"
 #include "cluster/node/replica/pace.h"
-#include "cluster/node/replica/space.h"
 #include "cluster/node/replica/table.h"
 #include "cluster/node/serve.h"
 #include "cluster/node/session.h"
-#include "cluster/node/shard/write_throttle.h"
 #include "cluster/node/txn/lock_queue.h"
 
 /* The shard that decides where a transaction goes: the lowest that is written, which also keeps the
@@ -37,38 +34,6 @@ static bool txn_shard(const struct msg_txn *t, unsigned *ret)
         if (t->writes[i].key.n >= 2)
             *ret = MIN(*ret, get_be16(t->writes[i].key.p));
     return true;
-}
-
-static int serve_write(struct group *g, struct conn *c, uint64_t id, const struct msg_txn *t,
-                       struct bytes body)
-{
-    if (kv_serves(g->kv, t) && throttle_holds(g->stages->throttle, c, id, t, body))
-        return 0;
-    struct write_request w = {
-        .kind = WRITE_TXN, .conn = c, .id = id, .type = MSG_txn, .body = body, .txn = *t};
-    return stages_run(g, &w, STAGE_TURN);
-}
-
-static int check_space(struct group *g, const struct msg_txn *t)
-{
-    if (!delegation_is_used(t))
-        return space_check(g, t, false);
-    return node_level(g->node) < LEVEL_6 ? -ERR_BUSY : space_check_owed(g, t);
-}
-
-/* A batch, TAKE, CLEAN or RETURN. A TAKE for which there is no space is logged all the same, as one
- * that fails: an earlier copy may be in the log, and both must have the same result. */
-static int serve_delegated(struct group *g, struct conn *c, uint64_t id, struct msg_txn *t,
-                           struct bytes body)
-{
-    CLEANUP(enc_finish) struct enc refused = {0};
-    if (delegation_is_take(t) && space_is_short(g->node)) {
-        t->writes[0].arg = DELEGATION_TAKE_REFUSED;
-        t->writes[0].value = BYTES_NONE;
-        enc_txn(&refused, t);
-        body = enc_view(&refused);
-    }
-    return serve_write(g, c, id, t, body);
 }
 
 static void answer_stored(struct node *n, uint64_t token, uint64_t id, struct bytes result)
@@ -129,14 +94,9 @@ int serve_txn(struct conn *c, uint64_t id, struct bytes body)
     err = write_queue_admit(g, c, id, &t, body); /* before the checks that spend credit */
     if (err != 0)
         return err == WRITE_QUEUED ? 0 : err;
-    err = inputs_check(g, &t);
-    if (err == 0)
-        err = check_space(g, &t);
-    if (err < 0)
-        return err == STORE_MISS ? cold_read_park_frame(g, c, id, MSG_txn, body) : err;
-    if (delegation_is_used(&t))
-        return serve_delegated(g, c, id, &t, body);
-    return serve_write(g, c, id, &t, body);
+    struct write_request w = {
+        .kind = WRITE_TXN, .conn = c, .id = id, .type = MSG_txn, .body = body, .txn = t};
+    return stages_run(g, &w, STAGE_SHARD_MOVE);
 }
 
 void read_txn(struct group *g, struct request *r, const struct raft_read *read)

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/shard/write_throttle.h"
-#include "cluster/node/link/request.h"
 #include "cluster/node/part.h"
 #include "cluster/node/replica/space.h"
 
@@ -9,7 +8,6 @@
 #define PASSES_FREE 5
 #define CREDIT_MAX  ((int64_t)KIB(128))
 #define SLOWEST     12 /* a byte may be written for every 4096 that are copied */
-#define WAIT_MS     1000
 #define SILENT_MS   500 /* no piece: the new owner is away */
 #define MOVES_MAX   16
 
@@ -23,50 +21,29 @@ struct chase {
     uint64_t piece_at;   /* tick */
 };
 
-struct throttled {
-    struct request *request;
-    unsigned shard;
-    uint64_t until; /* tick */
-};
-
 struct throttle {
     struct group *group;
     struct chase all[MOVES_MAX];
     unsigned n;
-    GQueue waiting; /* struct throttled, the oldest first */
-    bool serving;
 };
 
 static void throttle_create(struct group *g)
 {
     struct throttle *p = g_new0(struct throttle, 1);
     p->group = g;
-    g_queue_init(&p->waiting);
     g->stages->throttle = p;
 }
 
 static void throttle_yield(struct group *g)
 {
-    struct throttle *p = g->stages->throttle;
-    struct throttled *h;
-    while ((h = g_queue_pop_head(&p->waiting)) != NULL) {
-        request_fail(h->request, -ERR_NOT_LEADER, group_hint(p->group), NULL);
-        g_free(h);
-    }
-    p->n = 0;
+    stage_cancel_all(g, STAGE_SHARD_MOVE, -ERR_NOT_LEADER);
+    g->stages->throttle->n = 0;
 }
 
 static void throttle_destroy(struct group *g)
 {
-    struct throttle *p = g->stages->throttle;
-    struct throttled *h;
-    if (!p)
-        return;
-    while ((h = g_queue_pop_head(&p->waiting)) != NULL) {
-        request_destroy(h->request);
-        g_free(h);
-    }
-    g_free(p);
+    stage_cancel_all(g, STAGE_SHARD_MOVE, 0);
+    g_free(g->stages->throttle);
 }
 
 /* --- the copying ------------------------------------------------------------------------------ */
@@ -126,32 +103,29 @@ static struct chase *chase_of(struct throttle *p, const struct msg_txn *t)
     return NULL;
 }
 
-bool throttle_holds(struct throttle *p, struct conn *c, uint64_t id, const struct msg_txn *t,
-                    struct bytes body)
+int throttle_admit(struct group *g, struct write_request *w)
 {
-    struct chase *chase = chase_of(p, t);
+    struct chase *chase = chase_of(g->stages->throttle, &w->txn);
     /* A nearly full disk takes few writes anyway. Its check of space may wait for a fetch, after which a
      * released request would be held again. */
-    if (!chase || space_refuses(p->group->node))
-        return false;
-    if (p->serving || (chase->credit > 0 && g_queue_is_empty(&p->waiting))) {
-        chase->credit -= (int64_t)body.n;
-        return false;
+    if (!chase || !kv_serves(g->kv, &w->txn) || space_refuses(g->node))
+        return 0;
+    if (stage_has_released(g, STAGE_SHARD_MOVE) ||
+        (chase->credit > 0 && g->stages->parked[STAGE_SHARD_MOVE].length == 0)) {
+        chase->credit -= (int64_t)w->body.n;
+        return 0;
     }
-    struct request *r = request_create(p->group->node, c, id, MSG_txn, body);
-    if (!r)
-        return false;
-    struct throttled *h = g_new0(struct throttled, 1);
-    r->gid = p->group->gid;
-    *h = (struct throttled){r, chase->shard, p->group->node->now + TICKS(WAIT_MS)};
-    g_queue_push_tail(&p->waiting, h);
-    return true;
+    struct parked *p = stage_park(g, w, STAGE_SHARD_MOVE);
+    if (!p)
+        return STAGE_FULL;
+    p->value = chase->shard;
+    return STAGE_TAKEN;
 }
 
-static bool may_go(struct throttle *p, const struct throttled *h)
+static bool may_go(const struct parked *p)
 {
-    const struct chase *c = chase_find(p, h->shard);
-    return !c || c->credit > 0 || p->group->node->now >= h->until;
+    const struct chase *c = chase_find(p->group->stages->throttle, (unsigned)p->value);
+    return !c || c->credit > 0;
 }
 
 static void throttle_tick(struct group *g)
@@ -160,17 +134,7 @@ static void throttle_tick(struct group *g)
     for (unsigned i = p->n; i > 0; i--)
         if (is_over(p, &p->all[i - 1]))
             p->all[i - 1] = p->all[--p->n];
-    p->serving = true;
-    for (GList *l = p->waiting.head, *next; l; l = next) {
-        struct throttled *h = l->data;
-        next = l->next;
-        if (!may_go(p, h))
-            continue;
-        g_queue_delete_link(&p->waiting, l);
-        request_serve(h->request);
-        g_free(h);
-    }
-    p->serving = false;
+    stage_resume_ready(g, STAGE_SHARD_MOVE, may_go);
 }
 
 const struct replica_part throttle_part = {

@@ -7,7 +7,7 @@
  * The old owner's leader sees the pieces go. As long as the passes over what was written get
  * shorter by themselves, nobody waits. After some long ones, one byte may be written to the shard
  * for every two that are copied, and fewer as long as that does not make each pass half of the one
- * before. Nobody waits when no piece has gone for a while, and never for more than WAIT_MS. Nothing
+ * before. Nobody waits when no piece has gone for a while, and never for more than a second. Nothing
  * of it is in the log.
  */
 #pragma once
@@ -18,7 +18,5 @@ extern const struct replica_part throttle_part;
 
 /* A piece of so many bytes goes to the new owner. */
 void throttle_piece(struct throttle *p, unsigned shard, size_t bytes, bool ends_pass);
-/* For a transaction that writes to this group only. True: it waits, and is served later as if it
- * came then. */
-bool throttle_holds(struct throttle *p, struct conn *c, uint64_t id, const struct msg_txn *t,
-                    struct bytes body);
+/* Delays only transactions that write to this group alone. */
+stage_fn throttle_admit;

@@ -1,9 +1,61 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/write/path.h"
+#include "cluster/base/level.h"
+#include "cluster/base/proto/delegation.h"
+#include "cluster/node/member/membership.h"
+#include "cluster/node/replica/cold_read.h"
+#include "cluster/node/replica/damaged_inputs.h"
+#include "cluster/node/replica/space.h"
+#include "cluster/node/shard/write_throttle.h"
 #include "cluster/node/txn/coordinate.h"
 #include "cluster/node/txn/lock_queue.h"
 #include "cluster/node/write/invalidate.h"
 #include "cluster/node/write/turn.h"
+
+static int await_disk(struct group *g, const struct write_request *w)
+{
+    return cold_read_park_frame(g, w->conn, w->id, w->type, w->body) ?: STAGE_TAKEN;
+}
+
+static int check_space(struct group *g, const struct write_request *w)
+{
+    const struct msg_txn *t = &w->txn;
+    const bool is_prepare = w->kind == WRITE_PREPARE;
+    const bool is_owed = is_prepare ? w->command.wait & PREPARE_OF_BATCH : delegation_is_used(t);
+    if (!is_owed)
+        return space_check(g, t, is_prepare);
+    return !is_prepare && node_level(g->node) < LEVEL_6 ? -ERR_BUSY : space_check_owed(g, t);
+}
+
+/* A TAKE for which there is no space is logged all the same, as one that fails: an earlier copy may be in the log,
+ * and both must have the same result. */
+static void make_take_fail(struct write_request *w, struct arena *a)
+{
+    CLEANUP(enc_finish) struct enc refused = {0};
+    w->txn.writes[0].arg = DELEGATION_TAKE_REFUSED;
+    w->txn.writes[0].value = BYTES_NONE;
+    enc_txn(&refused, &w->txn);
+    w->body = arena_copy(a, enc_view(&refused));
+}
+
+/* Refuses a write that needs a damaged value, or more space than there is. This follows STAGE_WINDOW because it
+ * charges the space, which must happen shortly before the write is logged. */
+static int check_inputs_and_space(struct group *g, struct write_request *w)
+{
+    if (w->kind == WRITE_FREEZE)
+        return 0;
+    int err =
+        w->kind == WRITE_PREPARE ? kv_check(g->kv, &w->txn) : 0; /* serve_txn has checked a TXN */
+    if (err == 0)
+        err = inputs_check(g, &w->txn);
+    if (err == 0)
+        err = check_space(g, w);
+    if (err < 0)
+        return err == STORE_MISS ? await_disk(g, w) : err;
+    if (w->kind == WRITE_TXN && delegation_is_take(&w->txn) && space_is_short(g->node))
+        make_take_fail(w, &g->node->scratch);
+    return 0;
+}
 
 /* From here on a write keeps one request until it is answered. That of a TXN gets its body only if it must wait. */
 static int create_request(struct group *g, struct write_request *w)
@@ -35,6 +87,12 @@ static int lock_and_propose(struct group *g, struct write_request *w)
 /* --- the table -------------------------------------------------------------------------------- */
 
 const struct stage write_stages[WRITE_STAGES] = {
+    [STAGE_SHARD_MOVE] = {.before = check_inputs_and_space,
+                          .kinds = WRITE_TXN,
+                          .admit = throttle_admit,
+                          .resume = RESUME_AT_START,
+                          .is_optional = true,
+                          .patience_ms = 1000},
     [STAGE_TURN] = {.before = create_request,
                     .kinds = WRITE_TXN | WRITE_PREPARE,
                     .admit = turn_admit,

@@ -93,7 +93,7 @@ TEST(a_deletion_on_a_full_disk_does_not_wait_for_a_move)
     for (unsigned pass = 0; pass < 20; pass++)
         throttle_piece(g->stages->throttle, SHARD, 0, true);
     g->node->low_space = true;
-    assert_false(throttle_holds(g->stages->throttle, NULL, 1, &t, BYTES_NONE));
+    assert_int_equal(throttle_admit(g, &(struct write_request){.txn = t}), 0);
     cluster_destroy(c);
 }
 
