@@ -6,7 +6,6 @@
 #include "cluster/kv/snapshot/clone.h"
 #include "cluster/kv/snapshot/marks.h"
 #include "cluster/node/fence.h"
-#include "cluster/node/write/write_queue.h"
 #include "cluster/node/write/invalidate.h"
 #include "cluster/node/link/route.h"
 #include "cluster/node/listen.h"
@@ -91,12 +90,9 @@ int serve_txn(struct conn *c, uint64_t id, struct bytes body)
     }
     if (clone_write(&t) && node_level(n) < LEVEL_6)
         return -ERR_BUSY;
-    err = write_queue_admit(g, c, id, &t, body); /* before the checks that spend credit */
-    if (err != 0)
-        return err == WRITE_QUEUED ? 0 : err;
     struct write_request w = {
         .kind = WRITE_TXN, .conn = c, .id = id, .type = MSG_txn, .body = body, .txn = t};
-    return stages_run(g, &w, STAGE_SHARD_MOVE);
+    return stages_run(g, &w, STAGE_WINDOW);
 }
 
 void read_txn(struct group *g, struct request *r, const struct raft_read *read)

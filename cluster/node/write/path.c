@@ -11,6 +11,7 @@
 #include "cluster/node/txn/lock_queue.h"
 #include "cluster/node/write/invalidate.h"
 #include "cluster/node/write/turn.h"
+#include "cluster/node/write/write_queue.h"
 
 static int await_disk(struct group *g, const struct write_request *w)
 {
@@ -87,6 +88,12 @@ static int lock_and_propose(struct group *g, struct write_request *w)
 /* --- the table -------------------------------------------------------------------------------- */
 
 const struct stage write_stages[WRITE_STAGES] = {
+    [STAGE_WINDOW] = {.kinds = WRITE_TXN,
+                      .admit = write_queue_admit,
+                      .resume = RESUME_AT_START,
+                      .waits_once = true,
+                      .ends_with_conn = true,
+                      .bytes_max = WRITE_QUEUE_BYTES_MAX},
     [STAGE_SHARD_MOVE] = {.before = check_inputs_and_space,
                           .kinds = WRITE_TXN,
                           .admit = throttle_admit,
