@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* TXN, RESULT_GET, SNAPSHOT_READ and WAIT: what clients do with keys. */
-#include "cluster/base/level.h"
 #include "cluster/base/proto/delegation.h"
 #include "cluster/kv/retained.h"
-#include "cluster/kv/snapshot/clone.h"
 #include "cluster/kv/snapshot/marks.h"
 #include "cluster/node/fence.h"
 #include "cluster/node/write/invalidate.h"
@@ -35,20 +33,10 @@ static bool txn_shard(const struct msg_txn *t, unsigned *ret)
     return true;
 }
 
-static void answer_stored(struct node *n, uint64_t token, uint64_t id, struct bytes result)
-{
-    enc_reset(&n->out);
-    size_t at = frame_begin(&n->out);
-    enc_raw(&n->out, result.p, result.n);
-    frame_end(&n->out, at, MSG_txn_reply, id);
-    conn_answer(n, token, enc_view(&n->out));
-}
-
 int serve_txn(struct conn *c, uint64_t id, struct bytes body)
 {
     struct node *n = c->node;
     struct msg_txn t;
-    struct bytes known;
     if (dec_txn(body, &n->scratch, &t) < 0)
         return MALFORMED;
     unsigned shard;
@@ -80,19 +68,9 @@ int serve_txn(struct conn *c, uint64_t id, struct bytes body)
         return 0;
     if (!g->leading)
         return invalidate_defer(g, c, id, MSG_txn, body);
-    /* A kept result is final, so it needs no read point. */
-    int kept = kv_try_result(g->kv, cold_read_prefetch(g), &t, &n->scratch, &known);
-    if (kept == STORE_MISS)
-        return cold_read_park_frame(g, c, id, MSG_txn, body);
-    if (kept) {
-        answer_stored(n, c->token, id, known);
-        return 0;
-    }
-    if (clone_write(&t) && node_level(n) < LEVEL_6)
-        return -ERR_BUSY;
     struct write_request w = {
         .kind = WRITE_TXN, .conn = c, .id = id, .type = MSG_txn, .body = body, .txn = t};
-    return stages_run(g, &w, STAGE_WINDOW);
+    return stages_run(g, &w, STAGE_DISK_READ);
 }
 
 void read_txn(struct group *g, struct request *r, const struct raft_read *read)
@@ -160,7 +138,7 @@ void read_result_get(struct group *g, struct request *r, const struct raft_read 
         request_fail(r, err, 0, NULL);
         return;
     }
-    answer_stored(n, r->token, r->id, result);
+    request_answer(r, MSG_txn_reply, result);
     request_destroy(r);
 }
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/replica/cold_read.h"
 
-#include "cluster/node/link/request.h"
 #include "cluster/node/part.h"
 #include "cluster/node/replica/table.h"
 
@@ -13,69 +12,46 @@
 struct cold_read {
     struct group *group;
     struct prefetch prefetch;
-    struct request *request; /* while it is parked */
+    struct parked *parked;
     bool has_read_point;
     struct raft_read read;
-    GList link; /* in cold_reads.parked */
 };
 
-struct cold_reads {
-    struct cold_read *serving; /* of the request that is being served, or the next; or NULL */
-    GQueue parked;
-};
-
-static void cold_read_destroy(struct cold_read *w)
+static void cold_read_destroy(void *cold_read)
 {
+    struct cold_read *w = cold_read;
     if (!w)
         return;
     prefetch_clear(&w->prefetch);
     g_free(w);
 }
 
-static struct request *unpark(struct cold_read *w)
-{
-    g_queue_unlink(&w->group->stages->cold_reads->parked, &w->link);
-    return TAKE(w->request);
-}
-
-/* Destroys the cold read, and returns the request that was parked in it. */
-static struct request *give_up(struct cold_read *w)
-{
-    struct request *r = unpark(w);
-    cold_read_destroy(w);
-    return r;
-}
-
 static void serve_again(struct prefetch *p)
 {
     struct cold_read *w = container_of(p, struct cold_read, prefetch);
     struct group *g = w->group;
-    struct cold_reads *all = g->stages->cold_reads;
     const struct raft_read read = w->read;
     if (g->node->ending)
         return;
-    struct request *r = unpark(w);
-    cold_read_destroy(all->serving);
-    all->serving = w;
+    cold_read_destroy(g->stages->cold_read);
+    g->stages->cold_read = w;
     if (w->has_read_point)
-        g->node->on_read(g, r, &read);
+        g->node->on_read(g, stage_unpark(TAKE(w->parked)), &read);
     else
-        request_serve(r);
-    cold_read_destroy(TAKE(all->serving)); /* unless it was parked again */
+        stage_resume(TAKE(w->parked));
+    cold_read_destroy(TAKE(g->stages->cold_read)); /* unless it was parked again */
     group_touch(g);
 }
 
 struct prefetch *cold_read_prefetch(struct group *g)
 {
-    struct cold_reads *all = g->stages->cold_reads;
-    if (!all->serving) {
-        struct cold_read *w = all->serving = g_new0(struct cold_read, 1);
+    if (!g->stages->cold_read) {
+        struct cold_read *w = g->stages->cold_read = g_new0(struct cold_read, 1);
         w->group = g;
         w->prefetch = (struct prefetch){.by = &g->node->prefetcher, .ready = serve_again};
-        w->link.data = w;
     }
-    all->serving->prefetch.bulk = false;
-    return &all->serving->prefetch;
+    g->stages->cold_read->prefetch.bulk = false;
+    return &g->stages->cold_read->prefetch;
 }
 
 struct prefetch *cold_read_prefetch_for(struct group *g, struct request *r, const struct msg_txn *t)
@@ -91,76 +67,52 @@ struct prefetch *cold_read_prefetch_for(struct group *g, struct request *r, cons
     return p;
 }
 
-/* `r` may be NULL: there was no room for it. False: it is not parked. */
-static bool park(struct group *g, struct request *r, const struct raft_read *read)
+/* False: there is no room for it. */
+static bool park(struct group *g, const struct write_request *request, const struct raft_read *read)
 {
-    struct cold_read *w = TAKE(g->stages->cold_reads->serving);
-    if (!r || g->node->prefetcher.n_running >= COLD_READS_MAX) {
+    struct cold_read *w = TAKE(g->stages->cold_read);
+    if (g->node->prefetcher.n_running < COLD_READS_MAX)
+        w->parked = stage_park(g, request, STAGE_DISK_READ);
+    if (!w->parked) {
         cold_read_destroy(w);
         return false;
     }
-    r->gid = g->gid;
-    w->request = r;
+    w->parked->on_cancel = cold_read_destroy;
+    w->parked->record = w;
     w->has_read_point = read != NULL;
     if (read)
         w->read = *read;
-    g_queue_push_tail_link(&g->stages->cold_reads->parked, &w->link);
     prefetch_start(&w->prefetch, false);
     return true;
 }
 
 void cold_read_park(struct group *g, struct request *r, const struct raft_read *read)
 {
-    if (!park(g, r, read))
+    if (!park(g, &(struct write_request){.request = r}, read))
         request_fail(r, -ERR_BUSY, 0, NULL);
 }
 
 int cold_read_park_frame(struct group *g, struct conn *c, uint64_t id, unsigned type,
                          struct bytes body)
 {
-    struct request *r = request_create(g->node, c, id, type, body);
-    if (park(g, r, NULL))
-        return 0;
-    request_destroy(r);
-    return -ERR_BUSY;
+    const struct write_request frame = {.conn = c, .id = id, .type = type, .body = body};
+    return park(g, &frame, NULL) ? 0 : -ERR_BUSY;
 }
 
-/* --- the life of the part --------------------------------------------------------------------- */
-
-static void cold_reads_create(struct group *g)
+int cold_read_park_write(struct group *g, const struct write_request *w)
 {
-    g->stages->cold_reads = g_new0(struct cold_reads, 1);
+    return park(g, w, NULL) ? STAGE_TAKEN : -ERR_BUSY;
 }
 
 static void cold_reads_destroy(struct group *g)
 {
-    struct cold_read *w;
-    while ((w = g_queue_peek_head(&g->stages->cold_reads->parked)) != NULL)
-        request_destroy(give_up(w));
-    cold_read_destroy(g->stages->cold_reads->serving);
-    g_free(g->stages->cold_reads);
+    stage_cancel_all(g, STAGE_DISK_READ, 0);
+    cold_read_destroy(g->stages->cold_read);
 }
 
 static void cold_reads_fail(struct group *g, int err)
 {
-    struct cold_read *w;
-    while ((w = g_queue_peek_head(&g->stages->cold_reads->parked)) != NULL)
-        request_fail(give_up(w), err, group_hint(g), NULL);
+    stage_cancel_all(g, STAGE_DISK_READ, err);
 }
 
-static void cold_reads_conn_gone(struct group *g, uint64_t token)
-{
-    for (GList *l = g->stages->cold_reads->parked.head, *next; l; l = next) {
-        struct cold_read *w = l->data;
-        next = l->next;
-        if (w->request->token == token)
-            request_destroy(give_up(w));
-    }
-}
-
-const struct replica_part cold_read_part = {
-    .create = cold_reads_create,
-    .destroy = cold_reads_destroy,
-    .fail = cold_reads_fail,
-    .conn_gone = cold_reads_conn_gone,
-};
+const struct replica_part cold_read_part = {.destroy = cold_reads_destroy, .fail = cold_reads_fail};

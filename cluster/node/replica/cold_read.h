@@ -32,3 +32,5 @@ void cold_read_park(struct group *g, struct request *r, const struct raft_read *
 /* The same for a frame that has just come; its handler gets it again. 0 or -ERR_BUSY. */
 NODISCARD int cold_read_park_frame(struct group *g, struct conn *c, uint64_t id, unsigned type,
                                    struct bytes body);
+/* The same for a write. STAGE_TAKEN or -ERR_BUSY. */
+NODISCARD int cold_read_park_write(struct group *g, const struct write_request *w);

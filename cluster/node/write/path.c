@@ -2,6 +2,7 @@
 #include "cluster/node/write/path.h"
 #include "cluster/base/level.h"
 #include "cluster/base/proto/delegation.h"
+#include "cluster/kv/snapshot/clone.h"
 #include "cluster/node/member/membership.h"
 #include "cluster/node/replica/cold_read.h"
 #include "cluster/node/replica/damaged_inputs.h"
@@ -13,9 +14,25 @@
 #include "cluster/node/write/turn.h"
 #include "cluster/node/write/write_queue.h"
 
-static int await_disk(struct group *g, const struct write_request *w)
+/* A client sends a write again if it misses the answer. A kept result is final, so it needs no read point. */
+static int answer_if_applied(struct group *g, struct write_request *w)
 {
-    return cold_read_park_frame(g, w->conn, w->id, w->type, w->body) ?: STAGE_TAKEN;
+    struct bytes result;
+    const int kept =
+        kv_try_result(g->kv, cold_read_prefetch(g), &w->txn, &g->node->scratch, &result);
+    if (kept == STORE_MISS)
+        return cold_read_park_write(g, w);
+    if (!kept)
+        return 0;
+    struct request reply_to = {.node = g->node, .token = w->conn->token, .id = w->id};
+    request_answer(&reply_to, MSG_txn_reply, result);
+    return STAGE_TAKEN;
+}
+
+static int check_level(struct group *g, struct write_request *w)
+{
+    const bool is_clone = w->kind == WRITE_TXN && clone_write(&w->txn);
+    return is_clone && node_level(g->node) < LEVEL_6 ? -ERR_BUSY : 0;
 }
 
 static int check_space(struct group *g, const struct write_request *w)
@@ -52,7 +69,7 @@ static int check_inputs_and_space(struct group *g, struct write_request *w)
     if (err == 0)
         err = check_space(g, w);
     if (err < 0)
-        return err == STORE_MISS ? await_disk(g, w) : err;
+        return err == STORE_MISS ? cold_read_park_write(g, w) : err;
     if (w->kind == WRITE_TXN && delegation_is_take(&w->txn) && space_is_short(g->node))
         make_take_fail(w, &g->node->scratch);
     return 0;
@@ -88,7 +105,12 @@ static int lock_and_propose(struct group *g, struct write_request *w)
 /* --- the table -------------------------------------------------------------------------------- */
 
 const struct stage write_stages[WRITE_STAGES] = {
-    [STAGE_WINDOW] = {.kinds = WRITE_TXN,
+    [STAGE_DISK_READ] = {.kinds = WRITE_TXN,
+                         .admit = answer_if_applied,
+                         .resume = RESUME_AT_START,
+                         .ends_with_conn = true},
+    [STAGE_WINDOW] = {.before = check_level,
+                      .kinds = WRITE_TXN,
                       .admit = write_queue_admit,
                       .resume = RESUME_AT_START,
                       .waits_once = true,

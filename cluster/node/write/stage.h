@@ -81,7 +81,7 @@ struct parked {
 struct stages {
     GQueue parked[WRITE_STAGES]; /* struct parked, the oldest first unless the stage sorts them */
     struct fence *fence;
-    struct cold_reads *cold_reads;
+    struct cold_read *cold_read; /* of the request that is being served, or the next; or NULL */
     struct write_queue *write_queue;
     struct throttle *throttle;
     struct turns *turns;
