@@ -164,8 +164,11 @@ int serve_listen(struct conn *c, uint64_t id, struct bytes body)
         group_refuse(g, c, id);
         return 0;
     }
-    if (!g->leading)
-        return invalidate_defer(g, c, id, MSG_listen, body);
+    struct write_request w = {
+        .conn = c, .id = id, .type = MSG_listen, .body = body, .txn.client = m.client};
+    const int result = stage_pass(g, &w, STAGE_NEW_LEADER);
+    if (result != 0)
+        return result == STAGE_TAKEN ? 0 : result;
     if (fence_awaits(g, c, id, MSG_listen, body, m.client))
         return 0;
     if (!kv_has_session(g->kv, m.client))

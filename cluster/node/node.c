@@ -70,6 +70,7 @@
 #include "cluster/node/txn/lock_queue.h"
 #include "cluster/node/wait.h"
 #include "cluster/node/write/invalidate.h"
+#include "cluster/node/write/new_leader.h"
 #include "cluster/node/write/path.h"
 #include "cluster/node/write/turn.h"
 #include "cluster/node/write/write_queue.h"
@@ -94,7 +95,7 @@ static const struct replica_part *const parts[] = {
     &export_part,        &throttle_part,     &fence_part,        &replica_move_part,
     &snapshot_part,      &refill_part,       &refill_offer_part, &page_repair_part,
     &write_once_part,    &heal_part,         &bootstrap_part,    &lock_queue_part,
-    &stages_part,
+    &stages_part,       &new_leader_part,
     &invalidate_part,    &recall_part,       &listen_part,       &move_verify_part,
     &balancer_part,      &disk_reports_part, &shard_sizes_part,  &repair_throttle_part,
     &write_queue_part,   &chain_part,        &slow_disk_part,

@@ -4,7 +4,6 @@
 #include "cluster/kv/retained.h"
 #include "cluster/kv/snapshot/marks.h"
 #include "cluster/node/fence.h"
-#include "cluster/node/write/invalidate.h"
 #include "cluster/node/link/route.h"
 #include "cluster/node/listen.h"
 #include "cluster/node/member/membership.h"
@@ -15,6 +14,7 @@
 #include "cluster/node/serve.h"
 #include "cluster/node/session.h"
 #include "cluster/node/txn/lock_queue.h"
+#include "cluster/node/write/stage.h"
 
 /* The shard that decides where a transaction goes: the lowest that is written, which also keeps the
  * result, else that of the first key. False: no key has one. */
@@ -66,11 +66,9 @@ int serve_txn(struct conn *c, uint64_t id, struct bytes body)
     session_heard(g->sessions, t.client, c->level);
     if (fence_awaits(g, c, id, MSG_txn, body, t.client))
         return 0;
-    if (!g->leading)
-        return invalidate_defer(g, c, id, MSG_txn, body);
     struct write_request w = {
         .kind = WRITE_TXN, .conn = c, .id = id, .type = MSG_txn, .body = body, .txn = t};
-    return stages_run(g, &w, STAGE_DISK_READ);
+    return stages_run(g, &w, STAGE_NEW_LEADER);
 }
 
 void read_txn(struct group *g, struct request *r, const struct raft_read *read)

@@ -7,12 +7,10 @@
 #include "cluster/node/part.h"
 #include "cluster/node/replica/table.h"
 
-/* So many wait in one group at once, for mounts or for its first entry; beyond that they are BUSY. */
+/* So many wait in one group at once; beyond that they are BUSY. */
 #define CHANGES_WAITING_MAX 4096
 
 _Static_assert(DELEGATION_KEY == CALLBACK_UNIT, "a delegation covers whole units");
-
-/* --- what is changed -------------------------------------------------------------------------- */
 
 struct bytes invalidate_unit(struct bytes lo, struct bytes hi)
 {
@@ -105,72 +103,10 @@ void invalidate_cancel(struct request *r)
         callbacks_done(listen_callbacks(g), r->change);
 }
 
-/* --- a new leader ----------------------------------------------------------------------------- */
-
-int invalidate_defer(struct group *g, struct conn *c, uint64_t id, unsigned type, struct bytes body)
-{
-    struct request *r =
-        g_queue_get_length(&g->stages->parked[STAGE_NEW_LEADER]) < CHANGES_WAITING_MAX
-            ? request_create(g->node, c, id, type, body)
-            : NULL;
-    if (!r)
-        return -ERR_BUSY;
-    r->gid = g->gid;
-    g_queue_push_tail(&g->stages->parked[STAGE_NEW_LEADER], r);
-    return 0;
-}
-
-static void change_create(struct group *g)
-{
-    g_queue_init(&g->stages->parked[STAGE_NEW_LEADER]);
-}
-
-static void change_destroy(struct group *g)
-{
-    struct request *r;
-    while ((r = g_queue_pop_head(&g->stages->parked[STAGE_NEW_LEADER])) != NULL)
-        request_destroy(r);
-}
-
-static void change_yield(struct group *g)
-{
-    struct request *r;
-    while ((r = g_queue_pop_head(&g->stages->parked[STAGE_NEW_LEADER])) != NULL)
-        request_fail(r, -ERR_NOT_LEADER, group_hint(g), NULL);
-}
-
-/* Serving a request may put it back into the queue. */
-static void change_tick(struct group *g)
-{
-    for (guint n = g->leading ? g_queue_get_length(&g->stages->parked[STAGE_NEW_LEADER]) : 0; n > 0;
-         n--)
-        request_serve(g_queue_pop_head(&g->stages->parked[STAGE_NEW_LEADER]));
-}
-
-/* A leadership that was won and lost in one round ends without `yield`. */
-static bool change_has_work(const struct group *g)
-{
-    return !g_queue_is_empty((GQueue *)&g->stages->parked[STAGE_NEW_LEADER]) && !group_is_leader(g);
-}
-
-static void change_propose(struct group *g)
-{
-    if (change_has_work(g))
-        change_yield(g);
-}
-
 static void change_proposed(struct group *g, struct request *r, raft_index index)
 {
     callbacks_proposed(listen_callbacks(g), r->change, index);
     r->change = 0;
 }
 
-const struct replica_part invalidate_part = {
-    .create = change_create,
-    .destroy = change_destroy,
-    .tick = change_tick,
-    .yield = change_yield,
-    .has_work = change_has_work,
-    .propose = change_propose,
-    .proposed = change_proposed,
-};
+const struct replica_part invalidate_part = {.proposed = change_proposed};

@@ -11,6 +11,7 @@
 #include "cluster/node/txn/coordinate.h"
 #include "cluster/node/txn/lock_queue.h"
 #include "cluster/node/write/invalidate.h"
+#include "cluster/node/write/new_leader.h"
 #include "cluster/node/write/turn.h"
 #include "cluster/node/write/write_queue.h"
 
@@ -105,6 +106,10 @@ static int lock_and_propose(struct group *g, struct write_request *w)
 /* --- the table -------------------------------------------------------------------------------- */
 
 const struct stage write_stages[WRITE_STAGES] = {
+    [STAGE_NEW_LEADER] = {.kinds = WRITE_TXN,
+                          .admit = new_leader_admit,
+                          .resume = RESUME_AT_START,
+                          .parked_max = 4096},
     [STAGE_DISK_READ] = {.kinds = WRITE_TXN,
                          .admit = answer_if_applied,
                          .resume = RESUME_AT_START,
