@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/command.h"
-#include "cluster/node/fence.h"
 #include "cluster/node/shard/export.h"
 #include "cluster/node/txn/lock_queue.h"
 #include "cluster/node/write/stage.h"
@@ -44,10 +43,8 @@ int serve_group_command(struct conn *c, uint64_t id, struct bytes body)
         group_refuse(g, c, id);
         return 0;
     }
-    if (fence_awaits(g, c, id, MSG_group_command, body, w.txn.client))
-        return 0;
-    if (m.cmd == KV_CMD_PREPARE || m.cmd == KV_CMD_MOVE_FREEZE)
-        return stages_run(g, &w, STAGE_SHARD_MOVE);
+    if (w.kind != WRITE_NONE)
+        return stages_run(g, &w, STAGE_SESSION);
     if (m.cmd == KV_CMD_MOVE_DELETE && exports_last_words(g))
         return -ERR_TIMEOUT; /* as if this group was away: other moves do not wait (import.c) */
     if (m.cmd == KV_CMD_OUTCOME)

@@ -1,20 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/fence.h"
 #include "cluster/node/link/ask.h"
-#include "cluster/node/link/request.h"
 #include "cluster/node/part.h"
 
-/* A request waits as long as a coordinator would try; then its client comes again. */
-#define PATIENCE_MS 2000
-#define TELL_MS     5000
-/* Requests that wait, of all connections. */
-#define WAITING_MAX 4096
-
-struct waiting {
-    struct request *request;
-    uint64_t client;
-    uint64_t until; /* tick */
-};
+#define TELL_MS 5000
 
 /* What group 0's leader has told another group in this leadership. */
 struct told {
@@ -27,10 +16,8 @@ struct told {
 
 struct fence {
     struct group *group;
-    GQueue waiting;  /* struct waiting, in the order in which they came */
     uint64_t wanted; /* a set as of this entry, or a later one, is asked for; 0: none is */
     uint64_t logged; /* ask: a SESSION_SET of ours is in the log; 0: none is */
-    bool serving;    /* what waited is served now */
     /* Of group 0's leader. */
     struct told told[GROUPS_MAX];
     unsigned n_told;
@@ -41,7 +28,6 @@ static void fence_create(struct group *g)
 {
     struct fence *f = g_new0(struct fence, 1);
     f->group = g;
-    g_queue_init(&f->waiting);
     g->stages->fence = f;
 }
 
@@ -65,51 +51,31 @@ static void fence_forget(struct fence *f)
 static void fence_destroy(struct group *g)
 {
     struct fence *f = g->stages->fence;
-    struct waiting *w;
     if (!f)
         return;
-    while ((w = g_queue_pop_head(&f->waiting)) != NULL) {
-        request_destroy(w->request);
-        g_free(w);
-    }
+    stage_cancel_all(g, STAGE_SESSION, 0);
     fence_forget(f);
     g_free(f);
 }
 
 static void fence_yield(struct group *g)
 {
-    struct fence *f = g->stages->fence;
-    struct waiting *w;
-    while ((w = g_queue_pop_head(&f->waiting)) != NULL) {
-        request_fail(w->request, -ERR_NOT_LEADER, group_hint(f->group), NULL);
-        g_free(w);
-    }
-    fence_forget(f);
+    stage_cancel_all(g, STAGE_SESSION, -ERR_NOT_LEADER);
+    fence_forget(g->stages->fence);
 }
 
 /* --- sessions that are new here --------------------------------------------------------------- */
 
 static void fence_hear(struct fence *f);
 
-bool fence_awaits(struct group *g, struct conn *c, uint64_t id, unsigned type, struct bytes body,
-                  uint64_t client)
+int fence_admit(struct group *g, struct write_request *w)
 {
-    struct fence *f = g->stages->fence;
-    if (g->gid == 0 || !g->leading || f->serving || client <= kv_sessions_as_of(g->kv))
-        return false;
-    struct request *r = g_queue_get_length(&f->waiting) < WAITING_MAX
-                            ? request_create(g->node, c, id, type, body)
-                            : NULL;
-    if (!r) {
-        conn_answer_status(g->node, c->token, id, -ERR_BUSY, 0, NULL);
-        return true;
-    }
-    struct waiting *w = g_new0(struct waiting, 1);
-    r->gid = g->gid;
-    *w = (struct waiting){r, client, g->node->now + TICKS(PATIENCE_MS)};
-    g_queue_push_tail(&f->waiting, w);
-    fence_hear(f);
-    return true;
+    if (g->gid == 0 || !g->leading || w->txn.client <= kv_sessions_as_of(g->kv))
+        return 0;
+    if (!stage_park(g, w, STAGE_SESSION))
+        return STAGE_FULL;
+    fence_hear(g->stages->fence);
+    return STAGE_TAKEN;
 }
 
 bool fence_reaches(struct group *g, uint64_t as_of)
@@ -121,20 +87,9 @@ bool fence_reaches(struct group *g, uint64_t as_of)
     return false;
 }
 
-static void serve_known(struct fence *f)
+static bool is_known(const struct parked *p)
 {
-    uint64_t known = kv_sessions_as_of(f->group->kv);
-    f->serving = true;
-    for (GList *l = f->waiting.head, *next; l; l = next) {
-        struct waiting *w = l->data;
-        next = l->next;
-        if (w->client > known)
-            continue;
-        g_queue_delete_link(&f->waiting, l);
-        request_serve(w->request);
-        g_free(w);
-    }
-    f->serving = false;
+    return p->session <= kv_sessions_as_of(p->group->kv);
 }
 
 static void on_set_logged(void *ctx, int err, unsigned type, struct bytes body)
@@ -142,7 +97,7 @@ static void on_set_logged(void *ctx, int err, unsigned type, struct bytes body)
     struct fence *f = ctx;
     f->logged = 0;
     if (err == 0)
-        serve_known(f);
+        stage_resume_ready(f->group, STAGE_SESSION, is_known);
 }
 
 /* Logs the live set as this node's replica of group 0 has it now. */
@@ -163,20 +118,10 @@ static bool helps_somebody(const struct fence *f, uint64_t applied)
 {
     if (f->wanted > kv_sessions_as_of(f->group->kv) && f->wanted <= applied)
         return true;
-    for (GList *l = f->waiting.head; l; l = l->next)
-        if (((const struct waiting *)l->data)->client <= applied)
+    for (GList *l = f->group->stages->parked[STAGE_SESSION].head; l; l = l->next)
+        if (((const struct parked *)l->data)->session <= applied)
             return true;
     return false;
-}
-
-static void give_up_late(struct fence *f)
-{
-    struct waiting *w;
-    while ((w = g_queue_peek_head(&f->waiting)) != NULL && f->group->node->now >= w->until) {
-        g_queue_pop_head(&f->waiting);
-        request_fail(w->request, -ERR_BUSY, 0, NULL);
-        g_free(w);
-    }
 }
 
 static void fence_hear(struct fence *f)
@@ -189,12 +134,11 @@ static void fence_hear(struct fence *f)
 static void fence_tick(struct group *g)
 {
     struct fence *f = g->stages->fence;
-    if (g_queue_is_empty(&f->waiting) && f->wanted == 0)
+    if (g->stages->parked[STAGE_SESSION].length == 0 && f->wanted == 0)
         return;
     if (f->wanted <= kv_sessions_as_of(g->kv))
         f->wanted = 0;
-    give_up_late(f);
-    serve_known(f); /* group 0 may have told us */
+    stage_resume_ready(g, STAGE_SESSION, is_known); /* group 0 may have told us */
     fence_hear(f);
 }
 

@@ -23,10 +23,8 @@
 
 extern const struct replica_part fence_part;
 
-/* True: g leads and has not heard of the client yet. So the request waits, and is served later as
- * if it came then, or answered BUSY if that takes too long. False: go on with it. */
-bool fence_awaits(struct group *g, struct conn *c, uint64_t id, unsigned type, struct bytes body,
-                  uint64_t client);
+/* Parks the request if g leads and has not heard of its client yet. */
+stage_fn fence_admit;
 /* Has the group logged the live set as of that entry of group 0, or a later one? If not, it will:
  * ask again. */
 bool fence_reaches(struct group *g, uint64_t as_of);

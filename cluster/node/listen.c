@@ -4,7 +4,6 @@
 #include "cluster/kv/snapshot/clone.h"
 #include "cluster/base/level.h"
 #include "cluster/node/write/invalidate.h"
-#include "cluster/node/fence.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/part.h"
 #include "cluster/node/replica/table.h"
@@ -166,11 +165,9 @@ int serve_listen(struct conn *c, uint64_t id, struct bytes body)
     }
     struct write_request w = {
         .conn = c, .id = id, .type = MSG_listen, .body = body, .txn.client = m.client};
-    const int result = stage_pass(g, &w, STAGE_NEW_LEADER);
+    const int result = stage_pass(g, &w, STAGE_SESSION) ?: stage_pass(g, &w, STAGE_NEW_LEADER);
     if (result != 0)
         return result == STAGE_TAKEN ? 0 : result;
-    if (fence_awaits(g, c, id, MSG_listen, body, m.client))
-        return 0;
     if (!kv_has_session(g->kv, m.client))
         return -ERR_NO_SESSION;
     if (m.want == LISTEN_LEAVE) {

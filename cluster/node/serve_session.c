@@ -2,11 +2,11 @@
 /* What clients ask about sessions: group 0 has them. */
 #include "cluster/base/level.h"
 #include "cluster/kv/retained.h"
-#include "cluster/node/fence.h"
 #include "cluster/node/link/route.h"
 #include "cluster/node/listen.h"
 #include "cluster/node/serve.h"
 #include "cluster/node/session.h"
+#include "cluster/node/write/stage.h"
 
 static struct group *session_group(struct conn *c)
 {
@@ -97,8 +97,11 @@ int serve_session_release(struct conn *c, uint64_t id, struct bytes body)
         group_refuse(g, c, id);
         return 0;
     }
-    if (fence_awaits(g, c, id, MSG_session_release, body, m.client))
-        return 0;
+    struct write_request w = {
+        .conn = c, .id = id, .type = MSG_session_release, .body = body, .txn.client = m.client};
+    const int result = stage_pass(g, &w, STAGE_SESSION);
+    if (result != 0)
+        return result == STAGE_TAKEN ? 0 : result;
     return group_propose_for(g, c, id, KV_CMD_SESSION_RELEASE, body);
 }
 

@@ -3,7 +3,6 @@
 #include "cluster/base/proto/delegation.h"
 #include "cluster/kv/retained.h"
 #include "cluster/kv/snapshot/marks.h"
-#include "cluster/node/fence.h"
 #include "cluster/node/link/route.h"
 #include "cluster/node/listen.h"
 #include "cluster/node/member/membership.h"
@@ -64,11 +63,9 @@ int serve_txn(struct conn *c, uint64_t id, struct bytes body)
         return 0;
     }
     session_heard(g->sessions, t.client, c->level);
-    if (fence_awaits(g, c, id, MSG_txn, body, t.client))
-        return 0;
     struct write_request w = {
         .kind = WRITE_TXN, .conn = c, .id = id, .type = MSG_txn, .body = body, .txn = t};
-    return stages_run(g, &w, STAGE_NEW_LEADER);
+    return stages_run(g, &w, STAGE_SESSION);
 }
 
 void read_txn(struct group *g, struct request *r, const struct raft_read *read)

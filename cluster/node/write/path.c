@@ -3,6 +3,7 @@
 #include "cluster/base/level.h"
 #include "cluster/base/proto/delegation.h"
 #include "cluster/kv/snapshot/clone.h"
+#include "cluster/node/fence.h"
 #include "cluster/node/member/membership.h"
 #include "cluster/node/replica/cold_read.h"
 #include "cluster/node/replica/damaged_inputs.h"
@@ -106,6 +107,11 @@ static int lock_and_propose(struct group *g, struct write_request *w)
 /* --- the table -------------------------------------------------------------------------------- */
 
 const struct stage write_stages[WRITE_STAGES] = {
+    [STAGE_SESSION] = {.kinds = WRITE_TXN | WRITE_PREPARE,
+                       .admit = fence_admit,
+                       .resume = RESUME_AT_START,
+                       .parked_max = 4096,
+                       .patience_ms = 2000}, /* as long as a coordinator would try */
     [STAGE_NEW_LEADER] = {.kinds = WRITE_TXN,
                           .admit = new_leader_admit,
                           .resume = RESUME_AT_START,
