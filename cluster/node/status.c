@@ -33,6 +33,7 @@
 #include "cluster/node/slow/verdict.h"
 #include "cluster/node/txn/lock_queue.h"
 #include "cluster/node/wait.h"
+#include "cluster/node/write/stage.h"
 #include "cluster/store/wal/archive.h"
 
 #define COUNTERS (190 + NODES_MAX) /* room for all of them */
@@ -398,7 +399,8 @@ static uint32_t fill_counters(struct node *n, struct counter *ret, uint32_t max)
     count = settings_counters(n, ret, count, max);
     count = reclaim_counters(n, ret, count, max);
     count = fill_sent(n, ret, scrub_counters(n, ret, count, max), max);
-    return verdict_counters(n, ret, count, max);
+    count = verdict_counters(n, ret, count, max);
+    return stages_counters(n, ret, count, max);
 }
 
 /* What it points to is in n->scratch. */

@@ -6,6 +6,7 @@
 #include "cluster/base/buf.h"
 #include "cluster/base/clock.h"
 #include "cluster/base/proto/slow_part.h"
+#include "cluster/base/proto/write_stage.h"
 #include "cluster/raftfsd/metrics_detours.h"
 #include "cluster/raftfsd/metrics_readiness.h"
 #include "cluster/survey/status_groups.h"
@@ -238,6 +239,28 @@ static void write_counters(const struct msg_node_status_reply *s, struct exposit
     }
 }
 
+static void expose_stages(const struct msg_node_status_reply *s, struct exposition *e,
+                          const char *counter, double divisor)
+{
+    for (enum write_stage stage = 0; stage < WRITE_STAGES; stage++) {
+        g_autofree char *name = g_strdup_printf("stage_%s_%s", write_stage_name(stage), counter);
+        expose_value(e, (double)status_counter(s, name, 0) / divisor, "stage",
+                     write_stage_name(stage), NULL);
+    }
+}
+
+static void write_stage_waits(const struct msg_node_status_reply *s, struct exposition *e)
+{
+    expose(e, "raftfs_write_stage_requests", GAUGE, "Writes that wait at this stage now.");
+    expose_stages(s, e, "waiting", 1);
+    expose(e, "raftfs_write_stage_waits_total", COUNTER,
+           "Times that a write began to wait at this stage.");
+    expose_stages(s, e, "waits", 1);
+    expose(e, "raftfs_write_stage_wait_seconds_total", COUNTER,
+           "Total time of the waits at this stage that have ended.");
+    expose_stages(s, e, "waited_ms", 1e3);
+}
+
 /* --- groups ----------------------------------------------------------------------------------- */
 
 static double leads(const struct group_status *g)
@@ -375,6 +398,7 @@ void metrics_write(struct metrics *m, struct exposition *e)
            "Age of the node's counters and gauges; far above 1 means that it hangs.");
     expose_value(e, (double)(clock_mono_ns() - copied) / 1e9, NULL);
     write_counters(&s, e);
+    write_stage_waits(&s, e);
     write_groups(&s, e);
     metrics_write_readiness(&r, e);
     metrics_write_detours(s.node, detours, e);

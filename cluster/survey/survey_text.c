@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 #include "cluster/base/search.h"
+#include "cluster/base/proto/write_stage.h"
 #include "cluster/survey/snapshot_list.h"
 #include "cluster/survey/status_replicas.h"
 #include "cluster/survey/survey.h"
@@ -120,6 +121,22 @@ static void saturation_text(const struct status_node *n, GString *out)
                                status_counter(n->reply, "log_busy_percent", 0));
 }
 
+static void write_stages_text(const struct status_node *n, GString *out)
+{
+    for (enum write_stage stage = 0; n->reply && stage < WRITE_STAGES; stage++) {
+        const char *name = write_stage_name(stage);
+        g_autofree char *waiting = g_strdup_printf("stage_%s_waiting", name);
+        g_autofree char *longest = g_strdup_printf("stage_%s_longest_ms", name);
+        const uint64_t count = status_counter(n->reply, waiting, 0);
+        const uint64_t ms = status_counter(n->reply, longest, 0);
+        if (ms >= WRITE_WAIT_BUSY_MS)
+            g_string_append_printf(
+                out, "n%u: %" PRIu64 " %s for %s (stage %s, longest %" PRIu64 " ms)\n", n->node,
+                count, count == 1 ? "write waits" : "writes wait", write_stage_reason(stage), name,
+                ms);
+    }
+}
+
 static void slow_parts_text(const struct survey *s, GString *out)
 {
     const struct health_view v = {
@@ -160,8 +177,10 @@ void survey_text(const struct survey *s, GString *out)
         g_string_append_c(out, '\n');
     }
     slow_parts_text(s, out);
-    for (unsigned i = 0; i < s->n; i++)
+    for (unsigned i = 0; i < s->n; i++) {
         saturation_text(&s->nodes[i], out);
+        write_stages_text(&s->nodes[i], out);
+    }
     status_groups_text(&s->groups, out);
     balance_status_text(s->balance, &s->groups, out);
     unready_text(&s->groups, out);

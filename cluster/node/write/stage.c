@@ -206,3 +206,42 @@ static void cancel_of_conn(struct group *g, uint64_t token)
 }
 
 const struct replica_part stages_part = {.conn_gone = cancel_of_conn};
+
+/* --- count ------------------------------------------------------------------------------------ */
+
+static uint64_t count_waiting(const struct node *n, enum write_stage stage,
+                              uint64_t *ret_longest_ms)
+{
+    uint64_t count = 0, oldest = n->now;
+    for (guint i = 0; i < n->groups->len; i++) {
+        const struct group *g = g_ptr_array_index(n->groups, i);
+        for (const GList *l = g->stages->parked[stage].head; l; l = l->next) {
+            const struct parked *p = l->data;
+            if (p->is_write) {
+                count++;
+                oldest = MIN(oldest, p->since_tick);
+            }
+        }
+    }
+    *ret_longest_ms = (n->now - oldest) * TICK_MS;
+    return count;
+}
+
+uint32_t stages_counters(struct node *n, struct counter *all, uint32_t count, uint32_t max)
+{
+    static const char *const names[] = {"waiting", "longest_ms", "waits", "waited_ms"};
+    for (enum write_stage stage = 0; stage < WRITE_STAGES; stage++) {
+        const uint64_t waits = n->counters.stages[stage].waits;
+        if (waits == 0 || count + ARRAY_LEN(names) > max)
+            continue;
+        uint64_t longest_ms;
+        const uint64_t waiting = count_waiting(n, stage, &longest_ms);
+        const uint64_t values[] = {waiting, longest_ms, waits, n->counters.stages[stage].waited_ms};
+        for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+            const char *name =
+                arena_printf(&n->scratch, "stage_%s_%s", write_stage_name(stage), names[i]);
+            all[count++] = (struct counter){bytes_str(name), values[i]};
+        }
+    }
+    return count;
+}

@@ -300,6 +300,19 @@ TEST(a_read_is_busy_when_too_many_wait_for_the_disk)
     cluster_destroy(r.c);
 }
 
+TEST(a_read_that_waits_is_not_counted_as_a_write)
+{
+    struct rig r = rig_open((struct cluster_options){0});
+    const uint64_t *waits = &r.c->nodes[r.leader - 1].node->counters.stages[STAGE_DISK_READ].waits;
+    const uint64_t before = *waits;
+    stick(r.c, r.leader);
+    client_ask_get(r.k, name_of(&r, 0));
+    EVENTUALLY(r.c, waiting(r.leader) == 1);
+    assert_int_equal(*waits, before);
+    release(r.leader);
+    cluster_destroy(r.c);
+}
+
 TEST(a_read_that_waits_goes_with_its_connection)
 {
     struct rig r = rig_open((struct cluster_options){0});

@@ -160,6 +160,27 @@ TEST(the_writes_of_a_closed_connection_are_dropped)
     cluster_destroy(b.c);
 }
 
+TEST(the_status_counts_the_writes_that_wait_at_a_stage)
+{
+    struct busy b = busy_leader();
+    assert_int_equal(cluster_counter(b.c, 1, "stage_window_waiting"), waiting(&b) / BYTES);
+    cluster_hold_syncs(b.c, 1, false);
+    cluster_destroy(b.c);
+}
+
+TEST(a_wait_that_has_ended_stays_in_the_totals_of_its_stage)
+{
+    struct busy b = busy_leader();
+    const size_t parked = waiting(&b) / BYTES;
+    EVENTUALLY(b.c, cluster_counter(b.c, 1, "stage_window_longest_ms") >= 100);
+    cluster_hold_syncs(b.c, 1, false);
+    assert_int_equal(status_of(&b.first, b.last_id), 0);
+    assert_int_equal(cluster_counter(b.c, 1, "stage_window_waiting"), 0);
+    assert_int_equal(cluster_counter(b.c, 1, "stage_window_waits"), parked);
+    assert_true(cluster_counter(b.c, 1, "stage_window_waited_ms") >= 100);
+    cluster_destroy(b.c);
+}
+
 TEST(a_write_beyond_the_budget_is_busy)
 {
     struct busy b = busy_leader();
