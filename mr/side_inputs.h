@@ -25,7 +25,7 @@ NODISCARD int side_inputs_find(struct volume *v, const struct volume_caller *who
 
 /* Commands can also reach files through a mount on their node, and those are not pinned. This looks for one that the
  * map names and that has changed after `since_ns`. Each node may have its own mount point, so a path means its longest
- * ending that is a file here. 1: *ret is that ending, in the arena. Otherwise 0 or an error of the volume. */
+ * ending that is a file here. 1: *ret is that ending, in the arena. Otherwise 0 or the volume's error as a code of err.h. */
 NODISCARD int side_inputs_find_unpinned_change(struct volume *v, const struct volume_caller *who,
                                                const struct spec *spec, uint64_t since_ns,
                                                struct arena *a, const char **ret);

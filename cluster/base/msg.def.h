@@ -425,7 +425,7 @@ enum listen_want {
 /* From LEVEL_6 on: txn is a TXN without writes, and is answered as one. After the read began, its client
  * still had the lease of group gid under this term (cluster/node/leased_read.h). */
 #define LEASED_READ_FIELDS(F, L) F(U32, gid) F(U64, term) F(BYTES, txn)
-/* From LEVEL_9 on (cluster/node/turn.h). READ: txn is a TXN without writes, and is answered as one. It asks for
+/* From LEVEL_9 on (cluster/node/write/turn.h). READ: txn is a TXN without writes, and is answered as one. It asks for
  * the turn of its first read's key, under a number that the client chooses. END gives that turn up, and is
  * answered by a STATUS. */
 #define TURN_READ_FIELDS(F, L) F(U64, client) F(U64, number) F(U8, paced) F(BYTES, txn)

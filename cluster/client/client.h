@@ -133,7 +133,7 @@ void client_cancel_finish(struct client_cancel *x);
 void client_cancel_fire(struct client_cancel *x);
 void client_cancel_reset(struct client_cancel *x);
 
-/* From LEVEL_9 on, a read may ask for the turn of its first key (cluster/node/turn.h). */
+/* From LEVEL_9 on, a read may ask for the turn of its first key (cluster/node/write/turn.h). */
 struct txn_turn {
     uint64_t session; /* that will write the key; 0: it does not ask */
     uint64_t number;  /* unique within the session */

@@ -155,7 +155,7 @@ bool node_job_policy(const struct node *n, struct job_policy *ret);
 /* Any thread may read them. */
 struct node_times {
     struct histogram read, write; /* transactions of clients, from when they came to the answer */
-    struct histogram write_queue; /* of the writes that waited there (flow/write_queue.h) */
+    struct histogram write_queue; /* of the writes that waited there (write/write_queue.h) */
 };
 const struct node_times *node_times(const struct node *n);
 /* What it answers to READINESS, a message's body, behind what is in `ret`. */

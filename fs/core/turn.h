@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * turn.h - a thread reads a row, and other mounts' writes of it wait until the thread has written it
- * (cluster/node/turn.h).
+ * (cluster/node/write/turn.h).
  *
  * This only makes the write's compare likely to hold: the leader may grant no turn, and does not say so.
  * Ask only if the next request is meant to write the row. A thread has one turn at most. It ends with
