@@ -115,11 +115,19 @@ void bulk_count(struct sim_node *sn)
 {
     struct sim_counters *c = &sn->sim->counters;
     struct node_counters *from = &sn->node->counters;
-    c->writes_queued += from->stages[STAGE_WINDOW].waits;
+    c->waits_session += from->stages[STAGE_SESSION].waits;
+    c->waits_new_leader += from->stages[STAGE_NEW_LEADER].waits;
+    c->waits_disk_read += from->stages[STAGE_DISK_READ].waits;
+    c->waits_window += from->stages[STAGE_WINDOW].waits;
+    c->waits_shard_move += from->stages[STAGE_SHARD_MOVE].waits;
+    c->waits_turn += from->stages[STAGE_TURN].waits;
+    c->waits_invalidation += from->stages[STAGE_INVALIDATION].waits;
+    c->waits_lock += from->stages[STAGE_LOCK].waits;
     c->control_frames += from->control_frames_sent;
     c->relayed += from->relayed_bytes > 0;
     c->chains_aborted += from->chains_aborted;
-    from->stages[STAGE_WINDOW].waits = from->control_frames_sent = 0;
+    memset(from->stages, 0, sizeof(from->stages));
+    from->control_frames_sent = 0;
     from->relayed_bytes = from->chains_aborted = 0;
 }
 

@@ -42,7 +42,14 @@
     X(partitions, "partitions")                                                                    \
     X(lasting_cuts, "lasting-cuts")                                                                \
     X(forwarded, "connections-forwarded")                                                          \
-    X(writes_queued, "writes-queued")                                                              \
+    X(waits_session, "writes-parked-at-session")                                                   \
+    X(waits_new_leader, "writes-parked-at-new-leader")                                             \
+    X(waits_disk_read, "writes-parked-at-disk-read")                                               \
+    X(waits_window, "writes-parked-at-window")                                                     \
+    X(waits_shard_move, "writes-parked-at-shard-move")                                             \
+    X(waits_turn, "writes-parked-at-turn")                                                         \
+    X(waits_invalidation, "writes-parked-at-invalidation")                                         \
+    X(waits_lock, "writes-parked-at-lock")                                                         \
     X(control_frames, "frames-on-control-connections")                                             \
     X(relayed, "appends-relayed")                                                                  \
     X(segments_lost, "segments-lost")                                                              \

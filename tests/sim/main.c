@@ -202,7 +202,8 @@ static int soak(const struct options *o)
 static void run_until_covered(const struct options *o)
 {
     static const uint64_t kinds[] = {SIM_SEED_SCRUB, SIM_SEED_ARCHIVE, SIM_SEED_WRITEBACK,
-                                     SIM_SEED_SNAPSHOTS, SIM_SEED_BULK};
+                                     SIM_SEED_SNAPSHOTS, SIM_SEED_BULK,
+                                     SIM_SEED_CONTENTION | SIM_SEED_BULK};
     uint64_t first = MAX((uint64_t)o->seeds, WRITEBACK_COVERS);
     for (uint64_t i = first; i < first + EXTRA_COVERS && !count_covers(&total, false); i++)
         run(seed_of(o, i) | kinds[i % ARRAY_LEN(kinds)], (unsigned)o->nodes);
