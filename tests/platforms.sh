@@ -3,7 +3,7 @@
 # platforms.sh SYSTEM WHAT - tests the last commit in a new, minimal Debian under /var/tmp: debian12, debian13 or testing.
 #
 #   readme            the README's commands: demo.sh, the installation and a first job
-#   tests [PATTERN]   run.sh; with $RAFTFS_PASSED only the tests that have not passed there before
+#   tests [PATTERN]   run.sh and some slower tests; with $RAFTFS_PASSED only those that have not passed there before
 #   build             demo.sh, built without a warning, and the unit tests of the store
 #
 # $RAFTFS_CCACHE and $RAFTFS_SYSTEMS name directories that keep compiled files and the minimal systems for the next time.
@@ -69,9 +69,15 @@ test_readme() {
     }
 }
 
+# Besides the default tier, the tests of the tier ci that depend most on the versions of RocksDB, libfuse and the tools.
 test_tests() { # [PATTERN]
-    inside sh tests/run.sh "$@" || return
-    ! grep '^skipped ' "$root/root/raftfs/build/default.results" || return 77
+    [ $# -gt 0 ] || set -- '' tests/unit 270- 305- 308- 338- 403- 440- 590- 608-
+    result=0
+    for selection; do
+        inside sh tests/run.sh ${selection:+"$selection"} || return
+        ! grep '^skipped ' "$root/root/raftfs/build/default.results" || result=77
+    done
+    return $result
 }
 
 # The store's tests show what a newer RocksDB changes without a word.

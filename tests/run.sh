@@ -340,7 +340,7 @@ ci_tier() { # SUITE..., besides the simulations
     wait "$background" || count simulations 1
     took 'the rest of the shell tests'
     [ -z "$filter" ] || return 0
-    progress 'lint and the package' : tail --pid "$linter" -f /dev/null
+    [ -e "$build/lint.status" ] || progress 'lint and the package' : tail --pid "$linter" -f /dev/null
     cat "$build/lint.log"
     for name in package lint; do count $name "$(cat "$build/$name.status" 2>/dev/null || echo 1)"; done
     took 'the rest of lint and package'

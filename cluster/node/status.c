@@ -36,7 +36,7 @@
 #include "cluster/node/write/stage.h"
 #include "cluster/store/wal/archive.h"
 
-#define COUNTERS (190 + NODES_MAX) /* room for all of them */
+#define COUNTERS (190 + NODES_MAX) /* the wire allows 256; the last ones are left out */
 
 int serve_locate(struct conn *c, uint64_t id, struct bytes body)
 {

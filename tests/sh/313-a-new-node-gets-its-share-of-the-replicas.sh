@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: cluster/node
+# Tier: default. Folders: cluster/node
 # A node comes, rebalance moves as few replicas to it as make the nodes equal, and what a node does not
 # hold any more is gone from its disk. Keys stay as they are.
 . "$(dirname "$0")/lib.sh"

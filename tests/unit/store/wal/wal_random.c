@@ -372,7 +372,7 @@ TEST(bad_data_in_flushed_entries_loses_nothing_and_is_never_read_back)
     unsigned spoiled = 0;
     for (unsigned k = 0; k < t_rounds(50); k++) {
         struct run r;
-        run_init(&r, rng_next(&seeds), k >= 30);
+        run_init(&r, rng_next(&seeds), k >= t_rounds(30));
         r.disk.deferred = k % 2;
         for (unsigned life = 0; life < 10; life++) {
             T_OK(run_open(&r));
