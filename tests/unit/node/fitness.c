@@ -194,8 +194,9 @@ TEST(no_large_batch_enters_the_log_while_the_successor_of_a_slow_leader_catches_
     assert_false(group_hands_over(g));
     const struct msg_txn t = {
         .n_writes = 1, .n_compares = 1, .compares = &(struct kv_compare){.op = KV_DELEGATED}};
-    assert_int_equal(write_queue_admit(g, &(struct conn){0}, 1, &t, bytes_of(batch, sizeof(batch))),
-                     -ERR_BUSY);
+    struct write_request w = {
+        .conn = &(struct conn){0}, .body = bytes_of(batch, sizeof(batch)), .txn = t};
+    assert_int_equal(write_queue_admit(g, &w), -ERR_BUSY);
     cluster_destroy(s->c);
 }
 

@@ -228,7 +228,7 @@ TEST(what_is_read_back_after_crashes_is_what_was_flushed)
     for (unsigned k = 0; k < t_rounds(32); k++) {
         struct run r;
         const bool unlimited = k % 2 == 0;
-        run_init(&r, rng_next(&seeds), k >= 20);
+        run_init(&r, rng_next(&seeds), k >= t_rounds(20));
         r.disk.slow_work = k % 4 < 2;
         for (unsigned life = 0; life < 8; life++) {
             T_OK(run_open(&r));
