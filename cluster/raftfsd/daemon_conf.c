@@ -336,7 +336,7 @@ static void check_units(struct daemon_conf *c)
         c->store_cache_mib = 0;
         conf_error(cache, &c->warnings[c->n_warnings++],
                    "store-cache %s is below the minimum of 8M, so the size is automatic; remove "
-                   "the line, or give a larger size",
+                   "the line, or give 8M or more",
                    cache->value);
     } else if (cache && c->store_cache_mib >= KIB(64)) { /* less is a plausible number of GiB */
         warn_of_factor(cache, c->store_cache_mib, &c->warnings[c->n_warnings++]);

@@ -7,7 +7,7 @@ static const struct {
     [STAGE_SESSION] = {"session", "a group to learn of a new client"},
     [STAGE_NEW_LEADER] = {"new_leader", "a new leader to catch up"},
     [STAGE_DISK_READ] = {"disk_read", "a read from the disk"},
-    [STAGE_WINDOW] = {"window", "room for large writes in the log"},
+    [STAGE_WINDOW] = {"window", "the log to accept more large writes"},
     [STAGE_SHARD_MOVE] = {"shard_move", "a moving shard to be copied"},
     [STAGE_TURN] = {"turn", "another mount's turn at a file or lock"},
     [STAGE_INVALIDATION] = {"invalidation", "other mounts to drop what they have cached"},
