@@ -69,15 +69,15 @@ test_readme() {
     }
 }
 
-# Besides the default tier, the tests of the tier ci that depend most on the versions of RocksDB, libfuse and the tools.
+# In the clone, the default tier gains the tests of the tier ci that depend most on the versions of RocksDB, libfuse and
+# the tools. Asking for them by name would install all of that tier's packages.
 test_tests() { # [PATTERN]
-    [ $# -gt 0 ] || set -- '' tests/unit 270- 305- 308- 338- 403- 440- 590- 608-
-    result=0
-    for selection; do
-        inside sh tests/run.sh ${selection:+"$selection"} || return
-        ! grep '^skipped ' "$root/root/raftfs/build/default.results" || result=77
+    sed -i -E 's/^ci(-[a-z]+)? /default /' "$root/root/raftfs/tests/tiers" || return
+    for number in 270 288 305 308 337 338 403 440 590 608; do
+        sed -i '3s/Tier: ci/Tier: default/' "$root/root/raftfs/tests/sh/$number"-*.sh || return
     done
-    return $result
+    inside sh tests/run.sh "$@" || return
+    ! grep '^skipped ' "$root/root/raftfs/build/default.results" || return 77
 }
 
 # The store's tests show what a newer RocksDB changes without a word.

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: default. Folders: fs/data fs/fuse
+# Tier: ci. Folders: fs/data fs/fuse
 # After each change, every way to read or stat an open file shows the truth, although the kernel may have an old mtime.
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/restart.sh"

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: default. Folders: cluster/node
+# Tier: ci. Folders: cluster/node
 # Of three nodes one dies and is removed, others come, and nothing that was acknowledged is lost. A
 # mount that was made before goes on.
 . "$(dirname "$0")/lib.sh"

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: default. Folders: cluster/ctl
+# Tier: ci. Folders: cluster/ctl
 # raftfsctl rescue: two of three machines are lost for good. Files, their times and jobs are there in a
 # new cluster that is made from the third, and nothing of the old one takes part in it.
 . "$(dirname "$0")/lib.sh"

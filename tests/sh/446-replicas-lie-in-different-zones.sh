@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: default. Folders: cluster/node
+# Tier: ci. Folders: cluster/node
 # Zones are respected by a new cluster, group create, rebalance and healing; health and status show them.
 . "$(dirname "$0")/lib.sh"
 status() { ctl --timeout 3 status --json | jq -e "$1"; }

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: default. Folders: cluster/node/link cluster/client cluster/raftfsd cluster/survey
+# Tier: ci. Folders: cluster/node/link cluster/client cluster/raftfsd cluster/survey
 # Links between nodes, and of a mount, are cut and stay so. Everything goes on through a third node, also when that one
 # dies, and the monitors name the links.
 . "$(dirname "$0")/lib.sh"

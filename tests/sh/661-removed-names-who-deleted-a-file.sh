@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: default. Folders: cluster/activity cluster/ctl
+# Tier: ci. Folders: cluster/activity cluster/ctl
 # `raftfsctl removed` finds the removals and renames of each kind of mount, and of jobs.
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/activity.sh"
