@@ -15,6 +15,7 @@
  *   speed-PID  holds "LEAST MOST READ WRITE": each sync of that process takes LEAST to MOST ms longer,
  *           and its reads and writes take turns at these rates in KiB/s; 0 is no limit
  *   reads   each read that waits appends a line: its process, and "loop" or "thread"
+ *   syncs   while it exists, each sync appends a line: "loop" or "thread", and the file's path
  *   loop-stacks  with seeks, each such read on a loop appends its call stack, for addr2line
  *   unreadable  holds "TEXT FROM TO": these bytes of each file with TEXT in its path give EIO
  */
@@ -61,11 +62,18 @@ static bool is_set(const char *name)
     return access(control(path, name), F_OK) == 0;
 }
 
+/* As readlink. */
+static ssize_t path_of(int fd, char ret_path[PATH_MAX])
+{
+    char link[40];
+    (void)snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
+    return readlink(link, ret_path, PATH_MAX);
+}
+
 static bool has_suffix(int fd, const char *suffix)
 {
-    char link[40], path[PATH_MAX];
-    (void)snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
-    ssize_t n = readlink(link, path, sizeof(path)), len = (ssize_t)strlen(suffix);
+    char path[PATH_MAX];
+    ssize_t n = path_of(fd, path), len = (ssize_t)strlen(suffix);
     return n > len && memcmp(path + n - len, suffix, (size_t)len) == 0;
 }
 
@@ -95,11 +103,10 @@ static bool read_control(const char *name, char ret_line[LINE_BYTES])
 
 static bool is_unreadable(int fd, off_t from, off_t to)
 {
-    char link[40], path[PATH_MAX], line[LINE_BYTES], *rest;
+    char path[PATH_MAX], line[LINE_BYTES], *rest;
     if (!read_control("unreadable", line))
         return false;
-    (void)snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
-    const ssize_t n = readlink(link, path, sizeof(path));
+    const ssize_t n = path_of(fd, path);
     const size_t len = strcspn(line, " ");
     return n > 0 && memmem(path, (size_t)n, line, len) && to > strtol(line + len, &rest, 10) &&
            from < strtol(rest, NULL, 10);
@@ -113,6 +120,18 @@ static void note_read(void)
         return;
     (void)dprintf(fd, "%d %s\n", getpid(), gettid() == getpid() ? "loop" : "thread");
     close(fd);
+}
+
+static void note_sync(int fd)
+{
+    char path[PATH_MAX];
+    const int log = open(control(path, "syncs"), O_WRONLY | O_APPEND | O_CLOEXEC);
+    if (log < 0)
+        return;
+    const ssize_t n = path_of(fd, path);
+    if (n > 0)
+        (void)dprintf(log, "%s %.*s\n", gettid() == getpid() ? "loop" : "thread", (int)n, path);
+    close(log);
 }
 
 /* --- a disk that seeks ------------------------------------------------------------------------ */
@@ -312,12 +331,14 @@ int fdatasync(int fildes)
         if (gettid() == getpid())
             break;
     }
+    note_sync(fildes);
     delay_sync();
     return (int)syscall(SYS_fdatasync, fildes);
 }
 
 int fsync(int fd)
 {
+    note_sync(fd);
     delay_sync();
     return (int)syscall(SYS_fsync, fd);
 }
