@@ -40,6 +40,7 @@ struct asks;
 struct replica_part;
 struct import_copy;
 struct pace;
+struct new_store;
 struct replica_drop;
 struct conn;
 struct group;
@@ -153,6 +154,7 @@ struct node {
     GPtrArray *ready, *turn; /* table.c: groups that were touched; groups of this phase */
     uint64_t placed; /* replicas.c: group 0's rows up to this index have their replica here */
     struct wal_recovery waiting; /* replicas.c: what the log holds of groups that are not here */
+    struct new_store *new_store; /* replicas.c: of the replica that is being created; or NULL */
     struct replica_drop *replica_drop; /* the replica that is being removed; NULL: none */
     struct peer *peers[NODES_MAX];     /* the other members, by id; in `memory`, for ever */
     unsigned n_peers;

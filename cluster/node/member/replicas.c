@@ -6,6 +6,7 @@
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/member/membership.h"
+#include "cluster/node/member/new_store.h"
 #include "cluster/node/replica/space.h"
 #include "cluster/node/replica/table.h"
 
@@ -80,10 +81,10 @@ static void replicas_forget(struct node *n, uint32_t gid)
 }
 
 static int replica_make(struct node *n, const struct kv_group *row, const struct wal_recovery *rec,
-                        struct errmsg *msg)
+                        const struct group_origin *origin, struct errmsg *msg)
 {
     struct group *g = NULL;
-    int err = group_open(n, row->gid, logged(rec, row->gid), NULL, &g, msg);
+    int err = group_open(n, row->gid, logged(rec, row->gid), origin, &g, msg);
     if (err == 0)
         table_add(n, g);
     return err;
@@ -139,7 +140,7 @@ int replicas_open(struct node *n, struct wal_recovery *rec, struct errmsg *msg)
     const struct kv_group *rows = kv_groups(node_group(n, 0)->kv, &count, &index);
     n->placed = rows_index(node_group(n, 0));
     for (unsigned i = 0; i < count; i++) {
-        int err = is_missing(n, &rows[i], rec) ? replica_make(n, &rows[i], rec, msg) : 0;
+        int err = is_missing(n, &rows[i], rec) ? replica_make(n, &rows[i], rec, NULL, msg) : 0;
         if (err < 0)
             return err;
     }
@@ -160,6 +161,7 @@ int replicas_open(struct node *n, struct wal_recovery *rec, struct errmsg *msg)
 
 void replicas_finish(struct node *n)
 {
+    new_store_destroy(TAKE(n->new_store));
     wal_recovery_finish(&n->waiting);
 }
 
@@ -178,12 +180,8 @@ static const struct kv_group *next_missing(struct node *n, const struct group *g
     return found;
 }
 
-void replicas_tick(struct node *n)
+static void begin_next_replica(struct node *n, struct group *g0)
 {
-    struct group *g0 = node_group(n, 0);
-    struct errmsg msg = {""};
-    if (group_is_paused(g0) || n->replica_drop || rows_index(g0) == n->placed)
-        return;
     const struct kv_group *row = next_missing(n, g0);
     if (!row) {
         group_want_flush(g0); /* a start asks which other nodes hold a group (damage_is_alone) */
@@ -196,16 +194,40 @@ void replicas_tick(struct node *n)
     }
     if (space_refuses(n))
         return; /* again when there is room */
-    int err = replica_make(n, row, &n->waiting, &msg);
+    n->new_store = new_store_create(n, row->gid, dir_of(n, row->gid));
+}
+
+/* Also if the group has moved away meanwhile: replica_drop.h then removes the files. */
+static void complete_replica(struct node *n, const struct group *g0)
+{
+    /* While group 0 is rebuilt, it may lack the row. */
+    const struct kv_group *row = kv_group(g0->kv, new_store_gid(n->new_store));
+    if (!new_store_is_done(n->new_store) || !row || space_refuses(n))
+        return;
+    struct errmsg msg = {""};
+    const struct group_origin origin = new_store_take(n->new_store);
+    new_store_destroy(TAKE(n->new_store));
+    int err = replica_make(n, row, &n->waiting, &origin, &msg);
     if (err == 0)
         replicas_forget(n, row->gid);
     else if (err != -ERR_NO_SPACE)
         node_fatal(n, err, "make a replica of group %u: %s", row->gid, msg.text);
 }
 
+void replicas_tick(struct node *n)
+{
+    struct group *g0 = node_group(n, 0);
+    if (group_is_paused(g0) || n->replica_drop)
+        return;
+    if (n->new_store)
+        complete_replica(n, g0);
+    if (!n->new_store && rows_index(g0) != n->placed)
+        begin_next_replica(n, g0);
+}
+
 bool replicas_is_done(const struct node *n)
 {
-    return n->placed == rows_index(node_group((struct node *)n, 0));
+    return !n->new_store && n->placed == rows_index(node_group((struct node *)n, 0));
 }
 
 bool replicas_doubt_others(struct node *n)

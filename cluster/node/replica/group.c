@@ -27,16 +27,15 @@
 
 /* --- start ------------------------------------------------------------------------------------ */
 
-int group_open_store(const struct group *g, const char *dir, struct store **ret_store,
+int group_open_store(const struct node *n, uint32_t gid, const char *dir, struct store **ret_store,
                      struct kv **ret_kv, struct errmsg *msg)
 {
-    struct node *n = g->node;
     struct store *store;
     struct kv *kv;
     int err = n->env.stores->open(n->env.stores, dir, &store, msg);
     if (err < 0)
         return errmsg_prefix(msg, err, "open %s", dir);
-    err = kv_open(store, g->gid, n->config.shards, &kv, msg);
+    err = kv_open(store, gid, n->config.shards, &kv, msg);
     if (err < 0) {
         store->ops->close(store);
         return errmsg_prefix(msg, err, "read %s", dir);
@@ -64,7 +63,7 @@ static int open_state(struct group *g, const struct group_origin *origin, struct
     struct kv *kv = origin->kv;
     if (origin->unopened)
         return damage_unopened(g, origin->unopened, msg);
-    int err = store ? 0 : group_open_store(g, g->dir, &store, &kv, msg);
+    int err = store ? 0 : group_open_store(g->node, g->gid, g->dir, &store, &kv, msg);
     if (err == -ERR_CORRUPT)
         return damage_unopened(g, msg->text, msg);
     if (err < 0)

@@ -209,7 +209,7 @@ struct group {
     uint64_t return_again;   /* tick: transfer_policy.c does not hand over before */
 };
 
-/* What a replica that is rebuilt (rebuild.h) leaves to the new one. */
+/* What a job has prepared for a replica that is rebuilt (rebuild.h) or new (member/new_store.h). */
 struct group_origin {
     struct store *store; /* open already, and taken over; or NULL */
     struct kv *kv;
@@ -217,7 +217,7 @@ struct group_origin {
     const char *unopened; /* why the store did not open just now; or NULL */
 };
 
-/* w NULL: the log does not know the group (a new node). origin NULL: it follows no other replica.
+/* w NULL: the log does not know the group (a new node). origin NULL: it opens the store itself.
  * Queues what must be logged at once. */
 NODISCARD int group_open(struct node *n, uint32_t gid, const struct wal_group *w,
                          const struct group_origin *origin, struct group **ret, struct errmsg *msg);
@@ -278,9 +278,9 @@ void group_yield(struct group *g);
 NODISCARD int group_apply_to_state(struct group *g, const struct raft_entry *e, unsigned n,
                                    const struct kv_sink *sink, uint64_t *ret_payload);
 
-/* Opens a store and a state machine of this group. A job may call it, too, while g lives: it reads
+/* Opens a store and a state machine of this group. A job may call it, too: it reads
  * only fields that never change. */
-NODISCARD int group_open_store(const struct group *g, const char *dir, struct store **ret_store,
+NODISCARD int group_open_store(const struct node *n, uint32_t gid, const char *dir, struct store **ret_store,
                                struct kv **ret_kv, struct errmsg *msg);
 /* Gives g, which has none, this store and state machine; g->applied follows. */
 void group_take_state(struct group *g, struct store *store, struct kv *kv);

@@ -138,7 +138,8 @@ static void exchange_work(struct store_job *j)
         old->ops->close(old);
     r->err = exchange(r);
     if (r->err == 0)
-        r->open_err = group_open_store(r->group, r->group->dir, &r->store, &r->kv, &r->open_msg);
+        r->open_err = group_open_store(r->group->node, r->group->gid, r->group->dir, &r->store,
+                                       &r->kv, &r->open_msg);
 }
 
 static void exchange_done(struct store_job *j)

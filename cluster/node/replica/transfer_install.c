@@ -49,7 +49,7 @@ static void install_work(struct store_job *j)
         errmsg_set(&in->msg, in->err, "rename %s to %s: %s", dir, g->dir, err_text(in->err));
         return;
     }
-    in->err = group_open_store(g, g->dir, &in->store, &in->kv, &in->msg);
+    in->err = group_open_store(g->node, g->gid, g->dir, &in->store, &in->kv, &in->msg);
     in->undone = damage_shows(in->err) && stores->replace(stores, dir, g->dir) == 0;
 }
 

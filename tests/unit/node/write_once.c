@@ -169,7 +169,7 @@ TEST(a_store_takes_no_pages_from_its_copy_of_a_side_file)
     EVENTUALLY(r.c, g->flushed == g->applied);
     replace_page_files_by_copies(g->dir);
     group_close_state(g);
-    T_OK_MSG(group_open_store(g, g->dir, &store, &kv, &msg), &msg);
+    T_OK_MSG(group_open_store(g->node, g->gid, g->dir, &store, &kv, &msg), &msg);
     group_take_state(g, store, kv);
     put(&r);
     await_applied(&r, r.follower);

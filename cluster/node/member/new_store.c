@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cluster/node/member/new_store.h"
+
+struct new_store {
+    struct store_job job;
+    const struct node *node;
+    uint32_t gid;
+    char *dir;
+    bool done;
+    /* These belong to the job until it is done. */
+    struct store *store;
+    struct kv *kv;
+};
+
+static void new_store_work(struct store_job *j)
+{
+    struct new_store *s = container_of(j, struct new_store, job);
+    struct errmsg msg = {""};
+    (void)!group_open_store(s->node, s->gid, s->dir, &s->store, &s->kv, &msg);
+}
+
+static void new_store_done(struct store_job *j)
+{
+    container_of(j, struct new_store, job)->done = true;
+}
+
+struct new_store *new_store_create(struct node *n, uint32_t gid, const char *dir)
+{
+    struct new_store *s = g_new(struct new_store, 1);
+    *s = (struct new_store){
+        .job = {.work = new_store_work, .done = new_store_done},
+        .node = n,
+        .gid = gid,
+        .dir = g_strdup(dir),
+    };
+    n->env.stores->submit(n->env.stores, &s->job);
+    return s;
+}
+
+void new_store_destroy(struct new_store *s)
+{
+    if (!s)
+        return;
+    ASSERT(s->done);
+    kv_close(s->kv);
+    if (s->store)
+        s->store->ops->close(s->store);
+    g_free(s->dir);
+    g_free(s);
+}
+
+uint32_t new_store_gid(const struct new_store *s)
+{
+    return s->gid;
+}
+
+bool new_store_is_done(const struct new_store *s)
+{
+    return s->done;
+}
+
+struct group_origin new_store_take(struct new_store *s)
+{
+    ASSERT(s->done);
+    return (struct group_origin){.store = TAKE(s->store), .kv = TAKE(s->kv)};
+}
