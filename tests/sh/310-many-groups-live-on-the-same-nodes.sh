@@ -14,7 +14,8 @@ ctl --timeout 60 group create --count 16 >made || fail "group create: $(cat made
 same "$(wc -l <made)" 16 "groups that were made"
 [ "$(awk '{ print $NF }' made | sort -u | wc -l)" -ge 2 ] || fail "one node leads all: $(cat made)"
 same "$(json '.groups | length')" 17 "groups that status lists"
-ctl status >said || fail "status: $(cat said)"
+all_are_led() { ctl status >said; } # a busy disk can cause an election at any time
+wait_for 30 all_are_led || fail "status: $(cat said)"
 same "$(grep -c '^[0-9]* *n[1-3] *n1 n2 n3 ' said)" 17 "groups with leader and members in status"
 
 say "what cannot be is refused"

@@ -10,13 +10,14 @@ struct new_store {
     /* These belong to the job until it is done. */
     struct store *store;
     struct kv *kv;
+    int err;
+    struct errmsg msg;
 };
 
 static void new_store_work(struct store_job *j)
 {
     struct new_store *s = container_of(j, struct new_store, job);
-    struct errmsg msg = {""};
-    (void)!group_open_store(s->node, s->gid, s->dir, &s->store, &s->kv, &msg);
+    s->err = group_open_store(s->node, s->gid, s->dir, &s->store, &s->kv, &s->msg);
 }
 
 static void new_store_done(struct store_job *j)
@@ -59,8 +60,15 @@ bool new_store_is_done(const struct new_store *s)
     return s->done;
 }
 
-struct group_origin new_store_take(struct new_store *s)
+int new_store_take(struct new_store *s, struct group_origin *ret, struct errmsg *msg)
 {
     ASSERT(s->done);
-    return (struct group_origin){.store = TAKE(s->store), .kv = TAKE(s->kv)};
+    if (s->err < 0 && s->err != -ERR_CORRUPT)
+        return errmsg_set(msg, s->err, "%s", s->msg.text);
+    *ret = (struct group_origin){
+        .store = TAKE(s->store),
+        .kv = TAKE(s->kv),
+        .unopened = s->err < 0 ? s->msg.text : NULL,
+    };
+    return 0;
 }

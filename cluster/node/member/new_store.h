@@ -2,9 +2,10 @@
 /*
  * new_store.h - creates the state store of a new replica on the job thread.
  *
- * That takes about a dozen syncs. On the node's loop they would delay the heartbeats and requests of
- * all other groups. The functions are for the loop. While the object exists, nothing else may use the
- * store's directory.
+ * That takes about a dozen syncs. On the node's loop they would delay the heartbeats and requests
+ * of all other groups. Instead, the new replica waits for the jobs that were submitted before.
+ *
+ * Call these functions on the loop. Until the job is done, nothing else may use its directory.
  */
 #pragma once
 
@@ -19,6 +20,6 @@ void new_store_destroy(struct new_store *s);
 
 uint32_t new_store_gid(const struct new_store *s);
 bool new_store_is_done(const struct new_store *s);
-/* Once done: hands the store over, for group_open. After an error the result has no store, so that
- * group_open tries again and handles the error. */
-struct group_origin new_store_take(struct new_store *s);
+/* Once done: hands the store over, for group_open. 0 or -ERR_*, with text. A corrupt store is no
+ * error: ret->unopened then gives the reason, and is valid as long as `s`. */
+NODISCARD int new_store_take(struct new_store *s, struct group_origin *ret, struct errmsg *msg);

@@ -197,17 +197,20 @@ static void begin_next_replica(struct node *n, struct group *g0)
     n->new_store = new_store_create(n, row->gid, dir_of(n, row->gid));
 }
 
-/* Also if the group has moved away meanwhile: replica_drop.h then removes the files. */
+/* Also if the group has moved away meanwhile: replica_drop.h then removes the files. A restart
+ * before this step leaves an empty store, which is used if the group returns. */
 static void complete_replica(struct node *n, const struct group *g0)
 {
     /* While group 0 is rebuilt, it may lack the row. */
     const struct kv_group *row = kv_group(g0->kv, new_store_gid(n->new_store));
-    if (!new_store_is_done(n->new_store) || !row || space_refuses(n))
+    if (!new_store_is_done(n->new_store) || !row)
         return;
     struct errmsg msg = {""};
-    const struct group_origin origin = new_store_take(n->new_store);
+    struct group_origin origin = {0};
+    int err = new_store_take(n->new_store, &origin, &msg);
+    if (err == 0)
+        err = replica_make(n, row, &n->waiting, &origin, &msg);
     new_store_destroy(TAKE(n->new_store));
-    int err = replica_make(n, row, &n->waiting, &origin, &msg);
     if (err == 0)
         replicas_forget(n, row->gid);
     else if (err != -ERR_NO_SPACE)

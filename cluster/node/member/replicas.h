@@ -12,7 +12,7 @@
  * A crash in between leaves a row without a replica, or an empty one: the next start goes on from
  * there. A message for a group that is not here (yet) is dropped, the sender's core repeats it.
  *
- * A job creates the state store (new_store.h), for one replica at a time. Should group 0's state
+ * While the node serves, a job creates each state store (new_store.h). Should group 0's state
  * be behind its own log at the start, what the log holds of groups without a row is kept until
  * their rows are back; those replicas are silent meanwhile.
  *

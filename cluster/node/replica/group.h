@@ -280,8 +280,8 @@ NODISCARD int group_apply_to_state(struct group *g, const struct raft_entry *e, 
 
 /* Opens a store and a state machine of this group. A job may call it, too: it reads
  * only fields that never change. */
-NODISCARD int group_open_store(const struct node *n, uint32_t gid, const char *dir, struct store **ret_store,
-                               struct kv **ret_kv, struct errmsg *msg);
+NODISCARD int group_open_store(const struct node *n, uint32_t gid, const char *dir,
+                               struct store **ret_store, struct kv **ret_kv, struct errmsg *msg);
 /* Gives g, which has none, this store and state machine; g->applied follows. */
 void group_take_state(struct group *g, struct store *store, struct kv *kv);
 void group_close_state(struct group *g);

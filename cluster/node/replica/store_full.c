@@ -120,7 +120,8 @@ static void reopen_work(struct store_job *j)
 {
     struct reopening *r = container_of(j, struct reopening, job);
     close_state(r);
-    r->err = group_open_store(r->group->node, r->group->gid, r->group->dir, &r->store, &r->kv, &r->msg);
+    r->err = group_open_store(r->group->node, r->group->gid, r->group->dir, &r->store, &r->kv,
+                              &r->msg);
 }
 
 static void reopen_done(struct store_job *j)
