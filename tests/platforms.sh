@@ -73,6 +73,8 @@ test_readme() {
 # the tools. Asking for them by name would install all of that tier's packages.
 test_tests() { # [PATTERN]
     sed -i -E 's/^ci(-[a-z]+)? /default /' "$root/root/raftfs/tests/tiers" || return
+    # Simulations and course tests stay in their tier. The last line that names a test decides.
+    grep '^ci' "$top/tests/tiers" | tr ' ' '\n' | sed -nE 's/^(sim|course)/ci &/p' >>"$root/root/raftfs/tests/tiers" || return
     for number in 270 288 305 308 337 338 403 440 590 608; do
         sed -i '3s/Tier: ci/Tier: default/' "$root/root/raftfs/tests/sh/$number"-*.sh || return
     done
