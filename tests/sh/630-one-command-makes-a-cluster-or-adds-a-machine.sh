@@ -22,6 +22,7 @@ same "$(keys_on 2)" "machine-n2.key n2.key" "the keys of a node"
 say "-c has a default, except for commands that write"
 on 2 raftfsctl health --wait >health.log || fail "health with client.conf"
 expect_fail raftfsctl put 1:k v -- "has no default"
+raftfsctl restore --help | grep -q -- '--conf.*(required)' || fail "the help of restore names a default for -c"
 expect_fail env RAFTFS_CONF=/srv/other.conf raftfsctl status -- /srv/other.conf
 same "$(raftfsctl help node)" "$(raftfsctl node --help)" "help for a command"
 same "$(raftfsctl help)" "$(raftfsctl --help)" "help"

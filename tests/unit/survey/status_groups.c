@@ -213,6 +213,14 @@ TEST(a_group_without_a_leader_or_a_quorum_is_not_well)
     status_groups_finish(&p.groups);
 }
 
+TEST(group_0_without_a_leader_has_all_nodes_as_members)
+{
+    struct play p;
+    begin(&p);
+    p.nodes[0].reply = p.nodes[1].reply = NULL;
+    tells(&p, "\n0      -       all ");
+}
+
 TEST(a_node_that_does_not_answer_is_a_member_if_the_leader_says_so)
 {
     struct play p;
