@@ -94,7 +94,10 @@ bool ctl_parse_common(struct ctl *ctl, const struct ctl_command *self, GOptionCo
     g_autoptr(GError) error = NULL;
     const GOptionEntry common[] = {
         {"conf", 'c', 0, G_OPTION_ARG_FILENAME, &conf,
-         "admin.conf of the cluster (default: $RAFTFS_CONF, or that in " CLUSTER_DIR ")", "FILE"},
+         ctl->needs_explicit_conf
+             ? "admin.conf of the cluster (required)"
+             : "admin.conf of the cluster (default: $RAFTFS_CONF, or that in " CLUSTER_DIR ")",
+         "FILE"},
         {"timeout", 0, 0, G_OPTION_ARG_INT, &timeout_s,
          "Give up after this time (10 for most commands)", "SECONDS"},
         {NULL},

@@ -245,6 +245,7 @@ int main(int argc, char **argv)
     } else if (argc < 2) {
         status = ctl_usage("no command given; see raftfsctl --help");
     } else if (strcmp(argv[1], "help") == 0 && argc > 2) {
+        choose_default_conf(&ctl, argv[2]);
         status = dispatch(&ctl, 2, (char *[]){argv[2], (char *)"--help", NULL});
     } else if (strcmp(argv[1], "help") == 0) {
         char **words = (char *[]){argv[0], (char *)"--help", NULL};

@@ -200,7 +200,7 @@ static void append_node(GString *s, uint32_t node)
 static char *list_members(const struct status_groups *g, const struct group_view *v)
 {
     const struct group_place *place = v->leader ? NULL : status_place(g, v->gid);
-    if (v->gid == 0 && g->n_nodes > VOTERS_MAX)
+    if (v->gid == 0 && (!v->leader || g->n_nodes > VOTERS_MAX))
         return g_strdup("all");
     GString *s = g_string_new(NULL);
     for (uint32_t i = 0; place && i < place->n_held; i++)
