@@ -74,7 +74,8 @@ test_readme() {
 test_tests() { # [PATTERN]
     sed -i -E 's/^ci(-[a-z]+)? /default /' "$root/root/raftfs/tests/tiers" || return
     # Simulations and course tests stay in their tier. The last line that names a test decides.
-    grep '^ci' "$top/tests/tiers" | tr ' ' '\n' | sed -nE 's/^(sim|course)/ci &/p' >>"$root/root/raftfs/tests/tiers" || return
+    git -C "$top" show HEAD:tests/tiers | grep '^ci' | tr ' ' '\n' |
+        sed -nE 's/^(sim|course)/ci &/p' >>"$root/root/raftfs/tests/tiers" || return
     for number in 270 288 305 308 337 338 403 440 590 608; do
         sed -i '3s/Tier: ci/Tier: default/' "$root/root/raftfs/tests/sh/$number"-*.sh || return
     done

@@ -196,7 +196,7 @@ static void append_node(GString *s, uint32_t node)
 }
 
 /* "n1 n2 n3": the members as the leader names them, or else group 0, or else all nodes that have a
- * replica. */
+ * replica. "all" for group 0, if its list is long or unknown. */
 static char *list_members(const struct status_groups *g, const struct group_view *v)
 {
     const struct group_place *place = v->leader ? NULL : status_place(g, v->gid);

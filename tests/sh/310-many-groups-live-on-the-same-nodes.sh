@@ -32,6 +32,8 @@ wait_for 20 moved || fail "leader move: $(cat said)"
 same "$(json '.groups[] | select(.gid == 5) | .leader')" 2 "leader of group 5"
 
 say "all replicas hold the same"
+caught_up() { json 'all(.groups[]; (.members | length) == 3 and all(.members[]; .lag == 0)) | select(.)'; }
+wait_for 60 caught_up || fail "behind: $(ctl status)" # group create waits only for a majority
 ctl check >said || fail "check: $(cat said)"
 same "$(grep -c '^group [0-9]*: 3 replicas agree' said)" 64 "groups that were compared"
 
@@ -46,7 +48,6 @@ grep -q ': group_create gid=5 ' wal || fail "the log does not say that group 5 w
 
 say "n2 comes back: all its replicas catch up"
 node_start 2
-caught_up() { json 'all(.groups[]; (.members | length) == 3 and all(.members[]; .lag == 0)) | select(.)'; }
 wait_for 30 caught_up || fail "behind: $(ctl status)"
 
 say "all nodes are killed and started"

@@ -111,10 +111,9 @@ TEST(a_node_that_is_alone_after_a_restart_has_its_replicas_all_the_same)
 {
     struct cluster *c = serving(3);
     unsigned one = cluster_leader(c) % 3 + 1;
-    EVENTUALLY(c, cluster_logged(c, one, "level value=")); /* whose flush would save the row, too */
     DONE(make(c, 5, "123"));
     EVENTUALLY(c, has(c, one, 5));
-    cluster_kill(c, one); /* at once: a moment later the row is flushed in any case */
+    cluster_kill(c, one);
     cluster_cut_off(c, one, true);
     cluster_start(c, one);
     assert_true(has(c, one, 5));

@@ -597,6 +597,81 @@ TEST(what_comes_back_empty_elects_nobody_whose_log_is_old)
     cluster_destroy(c);
 }
 
+/* --- while the new store is created ----------------------------------------------------------- */
+
+static struct {
+    struct store_maker real;
+    struct store_job *job;
+} held;
+
+static void hold_job(struct store_maker *m, struct store_job *j)
+{
+    m->submit = held.real.submit;
+    held.job = j;
+}
+
+/* Group 1 is moving to n4, where held.job would create its store. */
+static struct cluster *with_creation_held(void)
+{
+    uint64_t client;
+    struct cluster *c = with_data(&client);
+    held = (typeof(held)){*c->nodes[3].stores};
+    c->nodes[3].stores->submit = hold_job;
+    assert_int_equal(ask_home(c, 1, "124").status, 0);
+    EVENTUALLY(c, held.job);
+    assert_non_null(c->nodes[3].node->new_store);
+    return c;
+}
+
+TEST(a_store_is_created_only_when_the_new_home_is_durable)
+{
+    struct cluster *c = with_creation_held();
+    const struct group *g0 = replica(c, 4, 0);
+    assert_true(g0->flushed >= kv_group(g0->kv, 1)->home_index);
+    held.real.submit(c->nodes[3].stores, held.job);
+    cluster_destroy(c);
+}
+
+TEST(a_store_is_removed_if_its_group_moved_away_while_it_was_created)
+{
+    struct cluster *c = with_creation_held();
+    assert_int_equal(ask_home(c, 1, "123").status, 0);
+    EVENTUALLY(c, !group_home_has(kv_group(replica(c, 4, 0)->kv, 1), 4));
+    held.real.submit(c->nodes[3].stores, held.job);
+    EVENTUALLY(c, replica(c, 4, 1));
+    EVENTUALLY(c, !replica(c, 4, 1) && !is_on_disk(c, 4));
+    cluster_destroy(c);
+}
+
+static int fail_open_once(struct store_maker *m, const char *dir, struct store **ret,
+                          struct errmsg *msg)
+{
+    m->open = held.real.open;
+    return -ERR_NO_SPACE;
+}
+
+TEST(a_store_that_found_no_room_is_created_again)
+{
+    struct cluster *c = with_creation_held();
+    c->nodes[3].stores->open = fail_open_once;
+    held.real.submit(c->nodes[3].stores, held.job);
+    LIVES_AT(c, 1, "124");
+    has_data(c);
+    cluster_destroy(c);
+}
+
+TEST(a_move_survives_a_disk_that_fills_up_right_after_the_store_is_created)
+{
+    struct cluster *c = with_creation_held();
+    held.real.submit(c->nodes[3].stores, held.job);
+    cluster_fill_disk(c, 4, true);
+    cluster_run(c, 3 * HOUSE_TICKS);
+    cluster_fill_disk(c, 4, false);
+    LIVES_AT(c, 1, "124");
+    has_data(c);
+    cluster_destroy(c);
+}
+
 T_MAIN(T(a_replica_moves_to_another_node), T(a_whole_group_moves_its_leader_too),
        T(a_group_gets_more_replicas_and_fewer), T(a_dead_nodes_replica_is_replaced),
        T(a_group_shrinks_to_a_damaged_replica_once_that_is_refilled),
@@ -617,4 +692,8 @@ T_MAIN(T(a_replica_moves_to_another_node), T(a_whole_group_moves_its_leader_too)
        T(a_node_may_die_at_any_moment_of_a_removal),
        T(a_replica_that_was_the_only_one_once_is_repaired_by_those_that_came),
        T(so_is_one_that_has_lost_its_state), T(a_group_comes_back_to_a_node_that_it_had_left),
-       T(what_comes_back_empty_elects_nobody_whose_log_is_old))
+       T(what_comes_back_empty_elects_nobody_whose_log_is_old),
+       T(a_store_is_created_only_when_the_new_home_is_durable),
+       T(a_store_is_removed_if_its_group_moved_away_while_it_was_created),
+       T(a_store_that_found_no_room_is_created_again),
+       T(a_move_survives_a_disk_that_fills_up_right_after_the_store_is_created))
