@@ -403,6 +403,27 @@ TEST(blocks_are_sent_again_while_older_mounts_may_remove_them_without_a_stamp)
     end();
 }
 
+/* A flush asks for a turn when it has lost, and for another after a wait. */
+static unsigned turns_after_losing_to(change *what)
+{
+    begin();
+    const unsigned last = writes_alone(&extension), before = fake_turns(w.p.a.client).asked;
+    flush_against(&extension, what, last, last);
+    const unsigned turns = fake_turns(w.p.a.client).asked - before;
+    end();
+    return turns;
+}
+
+TEST(a_flush_waits_for_the_mount_that_removed_its_blocks_but_not_for_ever)
+{
+    assert_int_equal(turns_after_losing_to(clean_for_flush), 2);
+}
+
+TEST(a_flush_does_not_wait_for_a_mount_that_has_finished)
+{
+    assert_int_equal(turns_after_losing_to(append), 1);
+}
+
 static void clean_at_level_7(void)
 {
     fake_level(w.p.k, LEVEL_7);
