@@ -280,6 +280,8 @@ NODISCARD int inode_get(struct volume *v, fs_ino ino, struct txn *t, struct inod
 NODISCARD int inode_read(struct volume *v, fs_ino ino, struct txn *t, struct inode *ret);
 /* The same for a regular file that the next request is to write. On success the thread may have its turn (turn.h). */
 NODISCARD int inode_read_in_turn(struct volume *v, fs_ino ino, struct inode *ret);
+/* inode_read while another mount is about to write it. It asks for no promise, which would delay that write. */
+NODISCARD int inode_poll(struct volume *v, fs_ino ino, struct inode *ret);
 /* inode_read where a directory is needed. With `hinted` a hint will do. -ENOENT: it was removed. */
 NODISCARD int inode_get_dir(struct volume *v, fs_ino ino, bool hinted, struct inode *ret);
 

@@ -10,7 +10,7 @@ static bool ino_possible(struct volume *v, fs_ino ino)
     return ino != 0 && ino >> 63 == 0 && ino_shard(ino) < v->shards;
 }
 
-enum fetch_mode { FETCH_PLAIN, FETCH_LEASED, FETCH_IN_TURN };
+enum fetch_mode { FETCH_PLAIN, FETCH_LEASED, FETCH_IN_TURN, FETCH_POLL };
 
 static int fetch(struct volume *v, fs_ino ino, enum fetch_mode mode, struct txn *t,
                  struct inode *ret)
@@ -22,7 +22,7 @@ static int fetch(struct volume *v, fs_ino ino, enum fetch_mode mode, struct txn 
     struct cache_ask ask = cache_ask_inode(v->cache, ino);
     txn_reset(use);
     txn_get(use, KEY(key_inode(ino)));
-    use->keep = true;
+    use->keep = mode != FETCH_POLL;
     use->leased = mode == FETCH_LEASED;
     if (mode == FETCH_IN_TURN)
         turn_ask(v, use, TURN_OF_INODE);
@@ -48,6 +48,11 @@ static int fetch(struct volume *v, fs_ino ino, enum fetch_mode mode, struct txn 
 int inode_read(struct volume *v, fs_ino ino, struct txn *t, struct inode *ret)
 {
     return fetch(v, ino, FETCH_PLAIN, t, ret);
+}
+
+int inode_poll(struct volume *v, fs_ino ino, struct inode *ret)
+{
+    return fetch(v, ino, FETCH_POLL, NULL, ret);
 }
 
 int inode_read_in_turn(struct volume *v, fs_ino ino, struct inode *ret)

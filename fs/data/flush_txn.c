@@ -24,6 +24,8 @@
 #define HEAD_BYTES      MIB(1)
 #define HEAD_EXTENTS    32
 
+#define RIVAL_WAIT_NS UINT64_C(10000000000) /* at most, for the first loss */
+
 uint64_t hi_step(uint64_t end)
 {
     return end <= FS_INODE_STRIPE ? end : (end + FS_STRIPE - 1) / FS_STRIPE * FS_STRIPE;
@@ -250,6 +252,8 @@ struct attempt {
     struct inode cleaned;     /* for clean_tail_once */
     struct inode basis;       /* under which all before that transaction was done; or zeroed */
     struct block_count count; /* of the blocks that were sent */
+    uint64_t began_ns;        /* for the newest buffer */
+    unsigned waits;           /* calls of await_rival so far */
 };
 
 /* Stores the blocks of `flushing` outside the inode's shard. It may hold a later buffer by then. */
@@ -260,7 +264,10 @@ static int write_blocks(struct vnode *vn, struct inode *n, struct attempt *a)
     int rc = block_writer_send(w, &vn->flushing, 0, y);
     while (rc == 0 && block_writer_is_busy(w)) {
         const unsigned sent = buffer_count(&vn->flushing);
-        rc = a->overlaps && take_next(vn, n) ? overlap(vn, n, w, sent, y) : block_writer_wait(w);
+        const bool has_next = a->overlaps && take_next(vn, n);
+        if (has_next)
+            a->began_ns = clock_mono_ns();
+        rc = has_next ? overlap(vn, n, w, sent, y) : block_writer_wait(w);
     }
     block_writer_destroy(w);
     return rc;
@@ -272,6 +279,7 @@ static int prepare(struct vnode *vn, struct inode *n, struct attempt *a)
 {
     const bool stamped = all_mounts_stamp(vn->v);
     const uint64_t end = buffer_end(&vn->flushing);
+    a->began_ns = clock_mono_ns();
     int rc = clean_tail_once(vn->v, n, end, &vn->flushing, &a->cleaned);
     block_count_begin(&a->count, vn->v, n);
     if (rc == 0 && !a->one && end > FS_INODE_STRIPE) {
@@ -319,6 +327,32 @@ static int look_again(struct vnode *vn, const struct buffer *b, unsigned tries, 
     return rc;
 }
 
+/* Another mount has spoilt the attempt and left the size alone, so it is probably sending blocks. */
+static bool has_rival(const struct attempt *a, const struct inode *now, uint64_t end)
+{
+    const struct inode *then = &a->basis;
+    return !a->one && then->ino && now->size == then->size && now->content_id == then->content_id &&
+           !inode_may_have_shrunk(now, then->data_version) && !is_undisturbed(then, now, end);
+}
+
+/* A new attempt would delete the rival's blocks as garbage, and the rival's next one ours: a livelock.
+ * The wait is bounded, because the rival may never commit. The bound grows with each loss, so that
+ * slow or many rivals finish, too. */
+static int await_rival(struct vnode *vn, const struct buffer *b, struct attempt *a, struct inode *n)
+{
+    const uint64_t now_ns = clock_mono_ns();
+    const uint64_t until_ns = now_ns + ++a->waits * MIN(2 * (now_ns - a->began_ns), RIVAL_WAIT_NS);
+    struct inode seen = *n;
+    unsigned polls = 0;
+    int rc;
+    do {
+        rc = volume_backoff(++polls);
+        if (rc == 0)
+            rc = inode_poll(vn->v, n->ino, &seen);
+    } while (rc == 0 && has_rival(a, &seen, buffer_end(b)) && clock_mono_ns() < until_ns);
+    return rc ? rc : look_again(vn, b, 0, n);
+}
+
 static int store_buffer(struct vnode *vn, const struct buffer *b, bool complete)
 {
     struct inode n;
@@ -342,6 +376,8 @@ static int store_buffer(struct vnode *vn, const struct buffer *b, bool complete)
         if (rc <= 0)
             break;
         rc = look_again(vn, b, tries, &n);
+        if (rc == 0 && has_rival(&a, &n, buffer_end(b)))
+            rc = await_rival(vn, b, &a, &n);
     }
     turn_give_up();
     if (rc)
