@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What many groups say to one node shares frames (outbox.h): an outbox alone, then nodes. */
 #include "cluster/node/link/peer.h"
+#include "cluster/node/member/leader_spread.h"
 #include "tests/unit/node/multi.h"
 
 #define GROUPS 8
@@ -219,6 +220,7 @@ TEST(nobody_is_elected_while_all_are_well)
 {
     struct cluster *c = idle();
     struct raft_status before[GROUPS + 1], after;
+    cluster_run(c, 2 * SPREAD_CALM * ELECTION_TICKS); /* until the planned hand-overs are done */
     for (unsigned gid = 0; gid <= GROUPS; gid++)
         assert_true(node_group_status(c->nodes[0].node, gid, &before[gid]));
     cluster_run(c, 2000);
