@@ -342,18 +342,36 @@ static bool is_lasting(int err)
            err == -ERR_CONFIG || err == -ERR_REMOVED;
 }
 
-/* Asks each node until the one that leads says so. 0; the one lasting error of all nodes; or
- * -ERR_UNREACHABLE. */
+/* `asked` has a bit for each place in c->nodes. The named leader comes first, since each silent node on the
+ * way to it would cost CONNECT_MS. -1: all were asked. */
+static int next_to_ask(struct client *c, uint64_t asked, uint32_t leader)
+{
+    const int named = pool_find(c, leader);
+
+    if (named >= 0 && !(asked >> named & 1))
+        return named;
+    for (unsigned i = 0; i < client_known(c); i++)
+        if (!(asked >> i & 1))
+            return (int)i;
+    return -1;
+}
+
+/* Asks each node until the one that leads says so: one at a time, or on a narrow link the handshakes would
+ * all be late. 0; the one lasting error of all nodes; or -ERR_UNREACHABLE. */
 static int probe_once(struct client *c, uint64_t deadline_ns, GString *why)
 {
+    struct place place = {0};
+    uint64_t asked = 0;
     int common = 0;
 
-    for (unsigned i = 0; i < client_known(c); i++) {
+    for (int i; (i = next_to_ask(c, asked, place.leader)) >= 0; asked |= UINT64_C(1) << i) {
         const struct client_node *n = &c->nodes[i];
         struct errmsg msg = {0};
-        struct place place;
-        int r = locate(c, i, LOCATE_GROUP_0, deadline_first(deadline_ns, deadline_in(CONNECT_MS)),
-                       NULL, &place, &msg);
+        int r = asked && deadline_over(deadline_ns)
+                    ? errmsg_set(&msg, -ERR_TIMEOUT, "node n%u was not asked in time", n->id)
+                    : locate(c, (unsigned)i, LOCATE_GROUP_0,
+                             deadline_first(deadline_ns, deadline_in(CONNECT_MS)), NULL, &place,
+                             &msg);
         if (r == 0 && place.leader == n->id) {
             leader_learn(&c->groups[0], n->id);
             return 0;
@@ -363,7 +381,7 @@ static int probe_once(struct client *c, uint64_t deadline_ns, GString *why)
         else if (r == 0)
             errmsg_set(&msg, 0, "node n%u knows no leader", n->id);
         g_string_append_printf(why, "%s%s", why->len ? "; " : "", msg.text);
-        common = i == 0 || r == common ? r : -ERR_UNREACHABLE;
+        common = !asked || r == common ? r : -ERR_UNREACHABLE;
     }
     return is_lasting(common) ? common : -ERR_UNREACHABLE;
 }

@@ -153,6 +153,31 @@ TEST(a_failed_probe_says_why_for_each_node)
     T_CONTAINS(msg.text, "node n3 says that n1 leads");
 }
 
+TEST(a_probe_goes_straight_to_the_leader_that_a_node_names)
+{
+    struct errmsg msg;
+    fake_lead(x.fake, 3);
+    T_OK_MSG(client_probe(x.client, 5000, &msg), &msg);
+    assert_int_equal(fake_accepted(x.fake, 2), 0);
+}
+
+TEST(a_probe_goes_on_if_the_named_leader_is_dead)
+{
+    struct errmsg msg;
+    fake_lead(x.fake, 2);
+    fake_tell(x.fake, 1, 3);
+    fake_stop(x.fake, 3);
+    T_OK_MSG(client_probe(x.client, 5000, &msg), &msg);
+}
+
+TEST(a_probe_does_not_blame_a_node_that_it_had_no_time_to_ask)
+{
+    struct errmsg msg;
+    fake_hang(x.fake, 1, true);
+    T_ERR(ERR_UNREACHABLE, client_probe(x.client, 100, &msg));
+    T_CONTAINS(msg.text, "node n3 was not asked in time");
+}
+
 TEST(what_no_waiting_cures_is_said_at_once)
 {
     struct errmsg msg;
@@ -192,6 +217,9 @@ T_MAIN(S(a_leader_that_hangs_is_left_for_the_one_that_others_name),
        S(only_the_voters_are_asked_about_a_slow_leader),
        S(hearsay_is_believed_once_only), FRESH(a_probe_finds_the_leader_and_the_shards),
        FRESH(a_probe_waits_for_the_election), FRESH(a_failed_probe_says_why_for_each_node),
+       FRESH(a_probe_goes_straight_to_the_leader_that_a_node_names),
+       FRESH(a_probe_goes_on_if_the_named_leader_is_dead),
+       FRESH(a_probe_does_not_blame_a_node_that_it_had_no_time_to_ask),
        FRESH(what_no_waiting_cures_is_said_at_once),
        JOINED(a_leader_that_joined_after_the_conf_was_written_is_found),
        JOINED(a_probe_goes_to_a_leader_that_is_only_told_of))
