@@ -41,14 +41,14 @@ static bool is_of_users(enum quota_limit which)
     return which == LIMIT_USER_BYTES || which == LIMIT_USER_FILES;
 }
 
-/* Digits; for bytes perhaps a binary unit; perhaps a newline or NUL. */
+/* Digits; for bytes perhaps a unit; perhaps a newline or NUL. */
 static int parse_limit(enum quota_limit which, struct bytes text, uint64_t *ret)
 {
     if (text.n && (text.p[text.n - 1] == '\n' || text.p[text.n - 1] == '\0'))
         text.n--;
     if (!is_of_bytes(which) && text.n && !g_ascii_isdigit(text.p[text.n - 1]))
         return -EINVAL;
-    int err = size_parse(text, LIMIT_MAX, ret);
+    int err = size_parse_units(text, LIMIT_MAX, ret);
     return err == -ERR_TOO_BIG ? -ERANGE : -err_errno(err);
 }
 

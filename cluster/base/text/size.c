@@ -3,15 +3,24 @@
 
 #include "cluster/base/err.h"
 
-/* 0 if the letter is no suffix. */
-static unsigned shift_of(uint8_t letter)
+/* 0 if it is no unit. A small b is refused, because it may mean bits. */
+static uint64_t factor_of(struct bytes unit)
 {
-    static const char suffixes[] = "KMGTP";
-    const char *found = letter ? strchr(suffixes, g_ascii_toupper((char)letter)) : NULL;
-    return found ? 10 * (unsigned)(found - suffixes + 1) : 0;
+    static const char prefixes[] = "KMGTP";
+    if (unit.n == 0)
+        return 1;
+    const char *found = unit.p[0] ? strchr(prefixes, g_ascii_toupper((char)unit.p[0])) : NULL;
+    const bool is_binary = unit.n <= 3 && memcmp(unit.p + 1, "iB", unit.n - 1) == 0;
+    const bool is_decimal = unit.n == 2 && unit.p[1] == 'B';
+    if (!found || !(is_binary || is_decimal))
+        return 0;
+    uint64_t factor = 1;
+    for (const char *p = prefixes; p <= found; p++)
+        factor *= is_binary ? 1024 : 1000;
+    return factor;
 }
 
-int size_parse(struct bytes text, uint64_t max, uint64_t *ret)
+int size_parse_units(struct bytes text, uint64_t max, uint64_t *ret)
 {
     uint64_t n = 0;
     bool overflow = false;
@@ -19,13 +28,19 @@ int size_parse(struct bytes text, uint64_t max, uint64_t *ret)
     for (; at < text.n && g_ascii_isdigit(text.p[at]); at++)
         overflow |=
             __builtin_mul_overflow(n, 10, &n) || __builtin_add_overflow(n, text.p[at] - '0', &n);
-    unsigned shift = at + 1 == text.n ? shift_of(text.p[at]) : 0;
-    if (at == 0 || (at < text.n && shift == 0))
+    const uint64_t factor = at > 0 ? factor_of(bytes_of(text.p + at, text.n - at)) : 0;
+    if (factor == 0)
         return -ERR_INVALID;
-    if (overflow || n > max >> shift)
+    if (overflow || n > max / factor)
         return -ERR_TOO_BIG;
-    *ret = n << shift;
+    *ret = n * factor;
     return 0;
+}
+
+int size_parse(struct bytes text, uint64_t max, uint64_t *ret)
+{
+    const bool has_long_unit = text.n >= 2 && !g_ascii_isdigit(text.p[text.n - 2]);
+    return has_long_unit ? -ERR_INVALID : size_parse_units(text, max, ret);
 }
 
 int size_parse_mib(struct bytes text, uint64_t max_mib, uint64_t *ret_mib)

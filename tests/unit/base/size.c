@@ -55,4 +55,26 @@ TEST(a_size_beyond_64_bits_does_not_wrap_around)
         T_ERR(ERR_TOO_BIG, refusal_of(bytes_str(huge[i]), UINT64_MAX));
 }
 
+TEST(a_long_unit_is_binary_with_an_i_and_decimal_without)
+{
+    static const struct {
+        const char *text;
+        uint64_t n;
+    } sizes[] = {{"3kB", 3000}, {"10GB", 10000000000}, {"3Ki", 3072}, {"10GiB", MIB(10240)}};
+    for (size_t i = 0; i < ARRAY_LEN(sizes); i++) {
+        uint64_t n = 0;
+        T_OK(size_parse_units(bytes_str(sizes[i].text), sizes[i].n, &n));
+        assert_int_equal(n, sizes[i].n);
+        T_ERR(ERR_TOO_BIG, size_parse_units(bytes_str(sizes[i].text), n - 1, &n));
+    }
+}
+
+TEST(bits_and_malformed_units_are_refused)
+{
+    static const char *const wrong[] = {"1Gb", "1Gib", "1iB", "1GBi", "1GiBB", "GB", "1 GB"};
+    uint64_t n;
+    for (size_t i = 0; i < ARRAY_LEN(wrong); i++)
+        T_ERR(ERR_INVALID, size_parse_units(bytes_str(wrong[i]), UINT64_MAX, &n));
+}
+
 T_MAIN()

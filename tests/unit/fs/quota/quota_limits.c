@@ -76,6 +76,16 @@ TEST(a_limit_is_set_read_changed_and_removed_and_never_listed)
     pair_end(&p);
 }
 
+TEST(a_limit_on_bytes_may_have_a_decimal_or_binary_unit)
+{
+    struct pair p = pair_begin();
+    fs_ino dir = limited_dir(p.a.v, FS_ROOT, "d", BYTES, "10GB");
+    assert_string_equal(limit_text(p.a.v, dir, BYTES), "10000000000");
+    T_OK(set_limit(p.a.v, dir, BYTES, "10Gi"));
+    assert_string_equal(limit_text(p.a.v, dir, BYTES), "10737418240");
+    pair_end(&p);
+}
+
 TEST(a_bad_limit_is_refused_and_changes_nothing)
 {
     static const char *const bad[] = {"",   "-1",  "1.5G", "G",    "5 G",
