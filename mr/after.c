@@ -15,7 +15,8 @@ int after_look(struct state *st, struct arena *a, const struct spec *s, uint32_t
         int rc = state_job(st, a, bytes_str(x.name), &j, &version);
         if (rc < 0 && rc != -ERR_NOT_FOUND)
             return rc;
-        if (rc == 0 && j.uid == uid)
+        /* A job whose specs were all refused has never been submitted. */
+        if (rc == 0 && j.uid == uid && !(job_is_placeholder(&j) && j.epoch == 1))
             x.state = j.state;
         if (x.state == JOB_DONE)
             continue;
@@ -56,5 +57,37 @@ int after_in_circle(struct state *st, const struct spec *s, const char *name, bo
     if (rc == 0)
         *ret = g_ptr_array_find_with_equal_func(all, name, g_str_equal, NULL);
     g_ptr_array_unref(all);
+    return rc;
+}
+
+static int add_active(struct state *st, struct bytes name, GHashTable *names)
+{
+    struct arena a CLEANUP(arena_finish) = {0};
+    struct spec *spec CLEANUP(spec_destroy) = NULL;
+    struct job_record j;
+    uint64_t version;
+    g_hash_table_add(names, g_strndup((const char *)name.p, name.n));
+    int rc = state_job(st, &a, name, &j, &version);
+    if (rc < 0)
+        return rc == -ERR_NOT_FOUND ? 0 : rc;
+    if (!job_has_begun(&j) &&
+        spec_parse("spec", (const char *)j.spec.p, j.spec.n, &spec, NULL) == 0)
+        for (guint i = 0; i < spec->after->len; i++)
+            g_hash_table_add(names, g_strdup(spec->after->pdata[i]));
+    return 0;
+}
+
+int after_add_needed(struct state *st, GHashTable *names)
+{
+    struct arena a CLEANUP(arena_finish) = {0};
+    struct state_pair *active;
+    struct bytes lo, hi;
+    size_t n = 0;
+    key_registry_range(&a, 'l', &lo, &hi);
+    int rc = state_scan(st, &a, lo, hi, &active, &n);
+    for (size_t i = 0; i < n && rc == 0; i++) {
+        const struct bytes key = active[i].key;
+        rc = add_active(st, bytes_of(key.p + KEY_REGISTRY_HEAD, key.n - KEY_REGISTRY_HEAD), names);
+    }
     return rc;
 }

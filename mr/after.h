@@ -19,3 +19,6 @@ NODISCARD int after_look(struct state *st, struct arena *a, const struct spec *s
 
 /* Does one of the jobs that this spec waits for wait for `name` itself, perhaps through others? */
 NODISCARD int after_in_circle(struct state *st, const struct spec *s, const char *name, bool *ret);
+
+/* Adds the names of the active jobs, and of those that they wait for, to a set that frees its strings. */
+NODISCARD int after_add_needed(struct state *st, GHashTable *names);

@@ -64,6 +64,10 @@ static int fail(struct walk *w, int no, const char *path)
             w->msg, -ERR_CONFIG,
             "input: %s: uid %u has no access (only who may change a directory may see its past)",
             path, w->who->uid);
+    if (no == EACCES && w->who->for_root)
+        return errmsg_set(w->msg, -ERR_CONFIG,
+                          "input: %s: uid %u has no access (" LOCATION_ROOT_ADVICE ")", path,
+                          w->who->uid);
     if (no == EACCES)
         return errmsg_set(w->msg, -ERR_CONFIG,
                           "input: %s: uid %u has no access, and a result without it would be wrong "
@@ -436,6 +440,13 @@ static int search(struct walk *w, const struct place *dir)
     return rc;
 }
 
+/* A refused spec leaves an empty, private directory, which must not fail the searches of other jobs. */
+static bool is_refused_job(const struct walk *w, const struct place *dir)
+{
+    return dir->at.attr.entries == 0 && fnmatch("/jobs/*", dir->path, FNM_PATHNAME) == 0 &&
+           location_access(w->v, &dir->at, bytes_str(dir->path), w->who, R_OK) == -EACCES;
+}
+
 /* Looks into a directory from the list `todo`. */
 static int look_into(struct walk *w, const struct place *dir)
 {
@@ -444,6 +455,8 @@ static int look_into(struct walk *w, const struct place *dir)
         w->skipped_own = true;
         return 0;
     }
+    if (is_refused_job(w, dir))
+        return 0;
     w->in_output = dir->in_output || is_output(w, dir);
     if (is_end(w, dir) && !w->stars)
         rc = add_directory(w, dir);

@@ -10,6 +10,11 @@
 
 #include "mr/source.h"
 
+/* For a `for_root` caller who is denied a file. */
+#define LOCATION_ROOT_ADVICE                                                                       \
+    "root's jobs run as the nodes' job-user, by default nobody: let that user read it, or submit " \
+    "the job as an ordinary user who can"
+
 /* As volume_locate. */
 NODISCARD int location_find(struct volume *base, const struct volume_caller *who, const char *path,
                             bool nofollow, struct volume_location *ret);

@@ -77,7 +77,8 @@ import('pkgconfig').generate(name: 'raftfs', filebase: 'raftfs', description: 'f
 
 mr_lib = static_library('mr',
   'after.c', 'destination.c', 'glob.c', 'input_listing.c', 'schema.c', 'side_inputs.c', 'state.c', 'work_dir.c',
-  'own_snapshot.c', 'resume.c', 'jobs/resume_ctl.c', 'journal_rows.c', 'service/coord/inherit.c',
+  'own_snapshot.c', 'resume.c', 'jobs/refusal.c', 'jobs/resume_ctl.c',
+  'service/worker/command_advice.c', 'journal_rows.c', 'service/coord/inherit.c',
   'finished_files.c', 'service/coord/carry_over.c', 'service/coord/superseded_files.c',
   'service/worker/journal_load.c', 'service/worker/journal_store.c',
   'job_acl.c', 'location.c', 'parallel.c', 'preview.c',

@@ -559,6 +559,12 @@ struct bytes key_carried(struct arena *a, uint16_t shards, struct bytes name, ui
     return piece_key(a, run_key(a, shards, 's', name, epoch, 'K', 0, 14), try, n);
 }
 
+/* No run has the epoch 0, so the row outlives a run's clean-up, and is deleted with the job. */
+struct bytes key_refusal(struct arena *a, uint16_t shards, struct bytes name)
+{
+    return run_key(a, shards, 's', name, 0, 'e', 0, 14);
+}
+
 struct bytes key_own_output(struct arena *a, uint16_t shards, struct bytes name, uint64_t epoch)
 {
     return run_key(a, shards, 's', name, epoch, 'd', 0, 14);

@@ -32,6 +32,8 @@
  *                                  a piece of the items that a resume carries over (level 10,
  *                                  mr/service/coord/carry_over.h)
  *     's' name 0 epoch(be64) 'd' 0(be32)       two u64: the job's results at `output` (level 9, mr/resume.h)
+ *     's' name 0 0(be64) 'e' 0(be32)           the newest refusal after a run has ended (level 10): u64 epoch,
+ *                                              submitted_ns and ended_ns of that run, then the reason
  *     't' name 0 epoch(be64) kind task(be32)   task_record;  kind is 'm' or 'r'
  *
  * Values: little-endian, without padding, in the order of the structs below; text and lists carry a
@@ -120,6 +122,12 @@ struct job_record {
 static inline uint32_t job_umask(const struct job_record *j)
 {
     return j->has_umask ? j->umask : JOB_USUAL_UMASK;
+}
+
+/* A placeholder stands for an invalid spec, and `error` has the reason. It is never launched. */
+static inline bool job_is_placeholder(const struct job_record *j)
+{
+    return j->spec.n == 0;
 }
 
 /* Whether its result may go anywhere, and it may enter any .snap that it names. */
@@ -281,6 +289,7 @@ struct bytes key_journal(struct arena *a, uint16_t shards, struct bytes name, ui
                          uint32_t task, uint32_t generation, uint32_t n);
 struct bytes key_carried(struct arena *a, uint16_t shards, struct bytes name, uint64_t epoch,
                          uint32_t try, uint32_t n);
+struct bytes key_refusal(struct arena *a, uint16_t shards, struct bytes name);
 struct bytes key_own_output(struct arena *a, uint16_t shards, struct bytes name, uint64_t epoch);
 /* The task and the attempt in a key_extra, or the task and the generation in a key_journal. */
 void key_extra_of(struct bytes key, uint32_t *ret_task, uint32_t *ret_attempt);

@@ -36,9 +36,8 @@ static int fail(struct volume *v, const struct volume_caller *who, const char *p
             "files: %s: no such file (paths are relative to the mount point: write %s)", path,
             below);
     if (no == -EACCES)
-        return errmsg_set(msg, -ERR_CONFIG,
-                          "files: %s: uid %u may not read it (chmod a+r, or copy it)", path,
-                          who->uid);
+        return errmsg_set(msg, -ERR_CONFIG, "files: %s: uid %u may not read it (%s)", path,
+                          who->uid, who->for_root ? LOCATION_ROOT_ADVICE : "chmod a+r, or copy it");
     if (no == -EISDIR)
         return errmsg_set(msg, -ERR_CONFIG, "files: %s is a directory (name the files in it)",
                           path);

@@ -77,8 +77,8 @@ allow() { # FOLDER: sets $allowed
         esac
         # mr/ sees the volume, the synthetic files and the format of ACLs, not the inside of fs/.
         case $file:$included in
-        mr/*:fs/volume.h | mr/*:fs/link.h | mr/*:fs/path.h | mr/*:fs/synth.h | mr/*:fs/acl/acl.h) ;;
-        mr/*:fs/*) complain "$file: mr/ includes only fs/volume.h, fs/link.h, fs/path.h, fs/synth.h and fs/acl/acl.h" ;;
+        mr/*:fs/volume.h | mr/*:fs/link.h | mr/*:fs/path.h | mr/*:fs/quota_wait.h | mr/*:fs/synth.h | mr/*:fs/acl/acl.h) ;;
+        mr/*:fs/*) complain "$file: mr/ includes only fs/volume.h, fs/link.h, fs/path.h, fs/quota_wait.h, fs/synth.h and fs/acl/acl.h" ;;
         # The log and the state stores share only the disk.
         cluster/store/wal/*:cluster/store/state/* | cluster/store/state/*:cluster/store/wal/*) complain "$file may not include $included" ;;
         # The kernel's caches and the relay have one public header each.
@@ -129,7 +129,7 @@ allow() { # FOLDER: sets $allowed
             split($0, quoted, "\"")
             header = quoted[2]; other = folder(header)
             if (other == own || !(other in depth)) next
-            if (other == "fs") wrong = at && header !~ /^fs\/(volume|coherence|link)\.h$/
+            if (other == "fs") wrong = at && header !~ /^fs\/(volume|coherence|link|quota_wait)\.h$/
             else wrong = depth[other] < at || header != other substr(other, 3) ".h"
             if (wrong) print FILENAME " includes " header
         }

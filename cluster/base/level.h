@@ -73,7 +73,8 @@
  * A state transfer omits parts of files, and a follower without room for one may remove its store.
  * A lock row lists its waiters. */
 #define LEVEL_9 9
-/* Nodes report the speed of their disks and links to each other, and whether they are fit to lead. */
+/* Nodes report the speed of their disks and links to each other, and whether they are fit to lead.
+ * A job keeps the newest refusal of a spec after its run. */
 #define LEVEL_10 10
 
 /* While group 0 has this record, its leader does not raise the level. Nodes of LEVEL_6 and LEVEL_7 store

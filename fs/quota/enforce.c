@@ -11,12 +11,14 @@
 #include "fs/quota/quota_impl.h"
 
 #include "cluster/base/clock.h"
+#include "fs/quota_wait.h"
 
 #define SHARE_BYTES   MIB(32)
 #define SHARE_FILES   256
 #define SHARE_DIVISOR 64  /* of what is left, if that gives more */
 #define ACCOUNTS_MAX  256 /* beyond it those that are not in use are dropped */
 #define UNSURE_TRIES  4
+#define AWAIT_MS      10000 /* of volume_await_quota */
 
 /* The result of one read. */
 struct reading {
@@ -326,6 +328,29 @@ static void release_in(struct volume *v, usage_id id, const struct quota_hold *h
 void quota_note_holders(struct volume *v, int change)
 {
     v->quota->holders += (unsigned)change;
+}
+
+static bool is_half_full(struct volume *v, usage_id id)
+{
+    struct reading r = {.id = id};
+    if (account_read(v, id, &r.record, &r.used) < 0)
+        return false;
+    const uint64_t bytes = limit_of(&r, LIMIT_BYTES), files = limit_of(&r, LIMIT_FILES);
+    return (bytes && r.used.bytes > bytes / 2) || (files && r.used.files > files / 2);
+}
+
+void volume_await_quota(struct volume *v, fs_ino dir, uint32_t uid)
+{
+    const uint64_t began_ns = clock_mono_ns(), until_ns = clock_deadline(AWAIT_MS);
+    struct inode n;
+    if (inode_get(v, dir, NULL, &n) < 0 || n.quota == 0)
+        return;
+    const usage_id owner = usage_of_user(n.quota, uid);
+    if (!is_half_full(v, owner) && !(usage_is_of_user(owner) && is_half_full(v, n.quota)))
+        return;
+    for (unsigned tries = 1; reclaim_is_under_way(v, began_ns); tries++)
+        if (clock_mono_ns() >= until_ns || volume_backoff(tries + 2) < 0)
+            return;
 }
 
 int quota_reserve(struct volume *v, uint32_t quota, uint32_t uid, struct quota_usage want,

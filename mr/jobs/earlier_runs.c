@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>
+#include "fs/quota_wait.h"
 #include "mr/resume.h"
 #include "mr/stage.h"
 
@@ -100,7 +101,8 @@ static int move_to_history(struct submit *s, const struct job_record *old)
     return no;
 }
 
-int earlier_runs_keep(struct submit *s, const struct job_record *old)
+/* Sets *ret to the inode that has the job's name in /jobs, or to 0. -EEXIST: the submitter may not replace it. */
+static int find_occupant(struct submit *s, fs_ino *ret)
 {
     struct volume_attr attr;
     int no = volume_lookup(s->o->v, s->o->jobs_ino, (const char *)s->name.p, &attr);
@@ -112,11 +114,23 @@ int earlier_runs_keep(struct submit *s, const struct job_record *old)
     }
     if (!there && no != -ENOENT)
         return no;
+    *ret = there ? attr.ino : 0;
+    return 0;
+}
+
+int earlier_runs_keep(struct submit *s, const struct job_record *old)
+{
+    fs_ino occupant = 0;
+    int no = find_occupant(s, &occupant);
     /* Saved work goes first, because it may fill a quota or the disks. */
-    if (resume_has_work(&s->st, old))
+    if (no == 0 && resume_has_work(&s->st, old)) {
         clean_old(s, old);
-    no = keep_texts(s, old);
-    if (no == 0 && there && attr.ino == old->dir)
+        volume_await_quota(s->o->v, s->o->jobs_ino, s->who->uid);
+        no = find_occupant(s, &occupant); /* another submission may have come meanwhile */
+    }
+    if (no == 0)
+        no = keep_texts(s, old);
+    if (no == 0 && occupant && occupant == old->dir)
         no = move_to_history(s, old);
     return no;
 }

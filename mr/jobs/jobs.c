@@ -29,7 +29,7 @@ struct synth_file {
     enum jobs_file what;
     char *name; /* of the job; NULL: in /jobs itself */
     uint64_t epoch;
-    uint32_t uid; /* of the user, for last-error */
+    uint32_t uid; /* of the user, for last-error and wait */
     pthread_mutex_t lock;
     GString *_Atomic text; /* NULL: not made yet (wait) */
 };
@@ -149,7 +149,7 @@ static int make_text(struct synth_file *f)
 static int make_end_text(struct synth_file *f, bool block)
 {
     GString *t = g_string_new(NULL);
-    int no = jobs_wait(f->o, bytes_str(f->name), f->epoch, block, t);
+    int no = jobs_wait(f->o, bytes_str(f->name), f->epoch, f->uid, block, t);
     if (no == 0 && t->len)
         f->text = t;
     else

@@ -27,7 +27,7 @@ static const char readme[] =
     "    reduce:  @count\n"
     "\n"
     "    cp wc.job jobs/ || cat jobs/last-error    submit it, or show why it was refused\n"
-    "    cat jobs/wc/wait                          wait until it ends\n"
+    "    cat jobs/wc/wait                          wait until it ends, or is refused\n"
     "    cat jobs/wc/out/part-*                    the output; it appears atomically\n"
     "    cat jobs/wc/status jobs/wc/progress       state and progress\n"
     "    cat jobs/wc/error                         why it failed\n"
@@ -326,7 +326,7 @@ static int job_text(struct state *st, struct arena *a, enum jobs_file what, stru
         return 0;
     }
     if (what == JOBS_PLAN)
-        return plan_text(st, a, name, j, out);
+        return job_is_placeholder(j) ? 0 : plan_text(st, a, name, j, out);
     int rc = load_progress(st, a, name, j, &p);
     if (rc < 0)
         return rc;
@@ -449,7 +449,27 @@ static int wait_clean(struct state *st, struct bytes name, bool block)
     return rc == -ERR_TIMEOUT ? 0 : rc;
 }
 
-int jobs_wait(struct jobs_overlay *o, struct bytes name, uint64_t epoch, bool block, GString *out)
+/* The line of `wait` for a run that has ended. 1: not yet, as for wait_clean. */
+static int end_text(struct state *st, struct bytes name, const struct job_record *j, uint32_t reader,
+                    bool block, GString *out)
+{
+    struct arena a CLEANUP(arena_finish) = {0};
+    const bool placeholder = job_is_placeholder(j) && j->state == JOB_FAILED;
+    struct bytes reason = placeholder ? j->error : BYTES_NONE;
+    int rc = placeholder || block ? 0 : refusal_load(st, &a, name, j, &reason);
+    if (reason.n) {
+        text_refused(out, j, reader == j->uid ? reason : BYTES_NONE);
+        return 0;
+    }
+    if (rc == 0)
+        rc = wait_clean(st, name, block);
+    if (rc == 0)
+        text_end(out, name, j);
+    return rc;
+}
+
+int jobs_wait(struct jobs_overlay *o, struct bytes name, uint64_t epoch, uint32_t reader, bool block,
+              GString *out)
 {
     struct state st;
     int rc = jobs_state(o, &st);
@@ -464,11 +484,13 @@ int jobs_wait(struct jobs_overlay *o, struct bytes name, uint64_t epoch, bool bl
             g_string_append(out, "ended, and a newer run has been submitted\n");
             return 0;
         }
-        if (job_ended(j.state) || (j.ended_ns && !j.resumed)) { /* or it has a result that it keeps up to date */
-            rc = job_ended(j.state) ? wait_clean(&st, name, block) : 0;
-            if (rc == 0)
-                text_end(out, name, &j);
+        if (job_ended(j.state)) {
+            rc = end_text(&st, name, &j, reader, block, out);
             return jobs_errno(MIN(rc, 0));
+        }
+        if (j.ended_ns && !j.resumed) { /* it has a result that it keeps up to date */
+            text_end(out, name, &j);
+            return 0;
         }
         if (!block)
             return 0;

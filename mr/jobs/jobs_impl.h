@@ -68,5 +68,10 @@ bool jobs_may_control(const struct volume_caller *who, const struct job_record *
 /* resume_ctl.c. The verb `resume`. limits: the text after it. */
 int jobs_resume(struct jobs_overlay *o, struct bytes name, uint64_t run, const char *limits,
                 const struct volume_caller *who);
-/* Gives the last line of a run that has ended. Of any other nothing, unless it blocks until then. */
-int jobs_wait(struct jobs_overlay *o, struct bytes name, uint64_t epoch, bool block, GString *out);
+/* Gives the last line of a run that has ended. Of any other nothing, unless it blocks until then. Only the call
+ * at open(2), which does not block, reports a refusal after the run. reader: a uid; only the job's user gets reasons. */
+int jobs_wait(struct jobs_overlay *o, struct bytes name, uint64_t epoch, uint32_t reader, bool block,
+              GString *out);
+/* refusal.c. Why the newest spec since the end of this run was refused, in the arena; empty if none was. */
+NODISCARD int refusal_load(struct state *st, struct arena *a, struct bytes name,
+                           const struct job_record *j, struct bytes *ret);

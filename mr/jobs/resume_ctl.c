@@ -137,6 +137,9 @@ static int check_deleted(struct submit *s, const struct job_record *j, const str
 static int check_job(struct submit *s, const struct job_record *j)
 {
     struct spec *spec CLEANUP(spec_destroy) = NULL;
+    if (job_is_placeholder(j))
+        return errmsg_set(&s->msg, -ERR_CONFIG,
+                          "its specification was refused (correct it, and submit it again)");
     int rc = spec_parse("spec", (const char *)j->spec.p, j->spec.n, &spec, &s->msg);
     if (rc == 0)
         rc = check_state(s, j, spec);

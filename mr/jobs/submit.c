@@ -68,8 +68,9 @@ static int check_file(struct submit *s, fs_ino dir, fs_ino ino)
     if (no < 0)
         return no;
     s->gid = a.gid;
+    s->is_own = a.uid == s->who->uid;
     unsigned writers = job_acl_writers(&s->acl, &a);
-    if (!s->here || (a.uid == s->who->uid && !(a.mode & S_IWOTH) &&
+    if (!s->here || (s->is_own && !(a.mode & S_IWOTH) &&
                      (!writers || (writers == ACL_GROUP_OBJ && is_group_of_one(a.uid, a.gid)))))
         return 0;
     errmsg_set(&s->msg, -ERR_DENIED,
@@ -118,7 +119,7 @@ static bool has_spec_file(struct submit *s, fs_ino dir)
     return volume_lookup(s->o->v, dir, "spec", &attr) == 0 && attr.size == s->n;
 }
 
-static bool is_removed(struct submit *s, fs_ino dir)
+bool submit_is_removed(struct submit *s, fs_ino dir)
 {
     struct volume_attr attr;
     int no = volume_getattr(s->o->v, dir, &attr);
@@ -141,6 +142,10 @@ static int make_dir(struct submit *s, struct job_record *j)
     struct enc e CLEANUP(enc_finish) = {0};
     const char *name = (const char *)s->name.p;
     uint32_t mode = 0700 | s->readers | s->readers >> 2; /* r: and x */
+    if (s->refusal.n) { /* private, even from those whom the ACL names: a reason can quote data */
+        mode &= s->acl.n ? 0700 : 0711;
+        s->acl.n = 0;
+    }
     int no = volume_mkdir(s->o->v, s->o->jobs_ino, name, s->who, mode, &attr);
     if (no == -EEXIST && remove_empty_dir(s, 0)) /* a mount may have died before the record */
         no = volume_mkdir(s->o->v, s->o->jobs_ino, name, s->who, mode, &attr);
@@ -195,15 +200,31 @@ static void submit_fill(struct submit *s, struct job_record *j)
     j->umask = s->umask;
     j->has_umask = j->umask != JOB_USUAL_UMASK && client_level(s->st.client) >= LEVEL_7;
     j->submitted_ns = clock_wall_ns();
-    j->spec = bytes_of(s->text, s->n);
+    j->spec = s->refusal.n ? BYTES_NONE : bytes_of(s->text, s->n);
+    j->error = s->refusal;
 }
 
-/* Makes a new run: puts the old run's directory into .history, makes a new one, then writes the
- * record. */
-static int submit_run(struct submit *s, const struct job_record *old, uint64_t version)
+/* A valid spec must not lose to a placeholder, whose RELEASE may change the record at any time. */
+static int put_record(struct submit *s, const struct job_record *j, uint64_t version)
 {
-    struct job_record j = {.state = JOB_SUBMITTED, .epoch = version ? run_of(old->epoch) + 1 : 1};
-    int no = version ? earlier_runs_keep(s, old) : 0;
+    struct job_record now;
+    int rc = state_put_job(&s->st, s->name, j, version);
+    for (int i = 0; i < RECORD_TRIES && rc == -ERR_FAILED && !job_is_placeholder(j); i++) {
+        if (state_job(&s->st, &s->arena, s->name, &now, &version) < 0 ||
+            !job_is_placeholder(&now) || now.epoch > j->epoch)
+            break;
+        rc = state_put_job(&s->st, s->name, j, version);
+    }
+    return rc;
+}
+
+/* Puts the old run's directory into .history, makes a new one, then writes the record. A placeholder leaves
+ * no history, and passes on its number, so that its readers of `wait` follow the new run. */
+int submit_run(struct submit *s, const struct job_record *old, uint64_t version)
+{
+    const bool keep = version && !(job_is_placeholder(old) && refusal_remove_dir(s, old));
+    struct job_record j = {.state = JOB_SUBMITTED, .epoch = version ? run_of(old->epoch) + keep : 1};
+    int no = keep ? earlier_runs_keep(s, old) : 0;
     submit_fill(s, &j);
     if (no == 0)
         no = make_dir(s, &j);
@@ -211,13 +232,15 @@ static int submit_run(struct submit *s, const struct job_record *old, uint64_t v
         no = earlier_runs_delete_rows(s, old);
     if (no < 0)
         return no;
-    int rc = state_put_job(&s->st, s->name, &j, version);
+    int rc = put_record(s, &j, version);
     if (rc < 0) {
         (void)remove_empty_dir(s, j.dir);
         return rc == -ERR_FAILED ? -EBUSY : jobs_errno(rc);
     }
-    s->run = j.epoch;
     jobs_note_dir(s->o, j.dir);
+    if (job_is_placeholder(&j))
+        return 0;
+    s->run = j.epoch;
     return write_files(s, j.dir);
 }
 
@@ -230,8 +253,8 @@ static int try_record(struct submit *s)
         return submit_run(s, NULL, 0);
     if (rc < 0)
         return jobs_errno(rc);
-    if (job_ended(j.state) ||
-        (j.state == JOB_SUBMITTED && (j.uid != s->who->uid || is_removed(s, j.dir)))) {
+    if (job_ended(j.state) || job_is_placeholder(&j) ||
+        (j.state == JOB_SUBMITTED && (j.uid != s->who->uid || submit_is_removed(s, j.dir)))) {
         int no = submit_run(s, &j, version);
         bool deleted =
             no == -EBUSY && state_job(&s->st, &s->arena, s->name, &j, &version) == -ERR_NOT_FOUND;
@@ -261,25 +284,6 @@ static int submit_record(struct submit *s)
         s->run = 0;
     }
     return -EBUSY;
-}
-
-/* Writes last-error. If this flush or an earlier one has recorded the job, that must not look as if it
- * would run. */
-static void submit_reject(struct submit *s)
-{
-    struct job_record j;
-    uint64_t version;
-    if (!s->st.shards) /* the cluster has never answered */
-        return;
-    char *line = arena_printf(&s->arena, "%s\n", s->msg.text);
-    (void)!state_put(&s->st, key_last_error(&s->arena, s->who->uid), bytes_str(line));
-    if (s->lost || !s->name.n || state_job(&s->st, &s->arena, s->name, &j, &version) < 0 ||
-        j.state != JOB_SUBMITTED || j.uid != s->who->uid)
-        return;
-    j.state = JOB_FAILED;
-    j.ended_ns = clock_wall_ns();
-    j.error = bytes_str(line);
-    (void)!state_put_job(&s->st, s->name, &j, version);
 }
 
 static int submit_begin(struct submit *s)
@@ -362,7 +366,7 @@ int jobs_check(void *ctx, fs_ino dir, const char *name, fs_ino ino, const struct
     } else {
         explain_error(&s, no);
         if (s.msg.text[0])
-            submit_reject(&s);
+            refusal_record(&s, no);
         note_checked(&s, ino, no == 0 ? s.run : 0);
     }
     g_free(s.text);
@@ -382,7 +386,8 @@ static int submit_launch(struct submit *s)
     struct bytes whose = bytes_of(uid, client_level(s->st.client) >= LEVEL_2 ? sizeof uid : 0);
     do {
         rc = state_job(&s->st, &s->arena, s->name, &j, &version);
-        if (rc < 0 || j.state != JOB_SUBMITTED || j.epoch != s->run || j.uid != s->who->uid)
+        if (rc < 0 || j.state != JOB_SUBMITTED || j.epoch != s->run || j.uid != s->who->uid ||
+            job_is_placeholder(&j))
             return rc == -ERR_NOT_FOUND ? 0 : rc;
         rc = state_put(&s->st, key_active(&s->arena, s->name), whose);
         j.state = JOB_QUEUED;
@@ -403,9 +408,11 @@ void jobs_settled(void *ctx, fs_ino dir, const char *name, fs_ino ino,
     if (no == 0 && s.run && !s.msg.text[0] && submit_launch(&s) < 0)
         errmsg_set(&s.msg, -ERR_IO, "%s: launching failed; copy it again", name);
     if (s.msg.text[0])
-        submit_reject(&s);
+        refusal_record(&s, no);
     else if (no == 0 && s.run > 1)
         earlier_runs_prune(&s);
+    if (s.msg.text[0] || !s.run)
+        refusal_settle(&s);
     g_free(s.text);
     arena_finish(&s.arena);
 }
@@ -420,8 +427,9 @@ void jobs_settled_again(void *ctx, const char *name, const struct volume_caller 
         s.run = j.epoch;
         if (submit_launch(&s) < 0 || state_ring(&s.st) < 0) {
             errmsg_set(&s.msg, -ERR_IO, "%s: launching failed; copy it again", name);
-            submit_reject(&s);
+            refusal_record(&s, -EIO);
         }
+        refusal_settle(&s);
     }
     arena_finish(&s.arena);
 }

@@ -17,6 +17,7 @@ struct submit {
     const char *file; /* wc.job */
     struct bytes name;
     bool here;        /* it is the file that bears the name, and has no other */
+    bool is_own;      /* it belongs to the submitter */
     uint32_t readers; /* the r bits of its mode: they say for whom the run is readable */
     struct acl acl;   /* its access ACL: unless that is empty, it says so instead */
     uint32_t gid;     /* its group */
@@ -29,10 +30,23 @@ struct submit {
     bool lost;         /* it has not got the name: a record there is that of another submission */
     uint64_t run;      /* the run that is submitted now; 0: none */
     struct errmsg msg; /* what is wrong with the spec: goes to last-error */
+    struct bytes refusal; /* that as a line, once it is refused; in the arena */
 };
 
 /* submit.c. Gives the job the caller's groups. */
 void submit_fill_groups(struct submit *s, struct job_record *j);
+bool submit_is_removed(struct submit *s, fs_ino dir);
+/* Makes a new run, or a placeholder if s->refusal is set. old: the record, which has `version`; NULL and 0: none.
+ * 0 or a negative errno; -EBUSY: the record has changed. */
+NODISCARD int submit_run(struct submit *s, const struct job_record *old, uint64_t version);
+
+/* refusal.c. Stores s->msg as far as the cluster allows, and stops the user's run if that is not launched.
+ * no: the result of close(2). */
+void refusal_record(struct submit *s, int no);
+/* At the RELEASE: fails the user's placeholder, if there is one. */
+void refusal_settle(struct submit *s);
+/* Removes a placeholder's directory, whoever owns it. false: it remains, as it was filled or moved. */
+bool refusal_remove_dir(struct submit *s, const struct job_record *j);
 
 /* submit_check.c. Can the text run? Nothing is changed. Else a code with s->msg, -ERR_CONFIG if the text is
  * to blame. */

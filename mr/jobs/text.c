@@ -325,6 +325,16 @@ void text_end(GString *s, struct bytes name, const struct job_record *j)
     g_string_append_c(s, '\n');
 }
 
+void text_refused(GString *s, const struct job_record *j, struct bytes reason)
+{
+    g_string_append(s, job_is_placeholder(j) ? "failed to start" : "refused (the earlier run stays)");
+    if (reason.n) {
+        g_string_append(s, ": ");
+        escape_line(s, bytes_of(reason.p, reason.n - 1));
+    }
+    g_string_append_c(s, '\n');
+}
+
 static int by_builtin_first(const void *a, const void *b)
 {
     struct bytes x = ((const struct counter *)a)->name, y = ((const struct counter *)b)->name;

@@ -34,6 +34,8 @@ void text_progress(GString *s, const struct job_record *j, const struct job_prog
                    uint64_t now_ns);
 /* What `wait` gives when the job has ended. */
 void text_end(GString *s, struct bytes name, const struct job_record *j);
+/* What it gives after a refusal. j: a placeholder, or the earlier run. reason: a line, or empty. */
+void text_refused(GString *s, const struct job_record *j, struct bytes reason);
 void text_counters(GString *s, const struct counter *c, uint32_t n);
 void text_plan(GString *s, const struct spec *spec, const struct job_record *j,
                const struct state_task *maps, uint32_t n_maps);

@@ -56,6 +56,7 @@ static struct volume_attr attr_of(const struct stat *st, fs_ino ino)
         .uid = st->st_uid,
         .gid = st->st_gid,
         .size = (uint64_t)st->st_size,
+        .entries = S_ISDIR(st->st_mode), /* unknown, and 0 would let a pattern skip it */
         .mtime_ns = mtime,
         .data_version = mtime,
         .appended_since = mtime,

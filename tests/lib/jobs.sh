@@ -29,3 +29,8 @@ await_key() { # MOUNT LINE
     echo a >"$1/probe" && printf '%s\n' 'input: /probe' 'map: true' 'mode: check' "$2" >probe.job &&
         wait_for 120 cp probe.job "$1/jobs/" || fail "$2 on $1: $(cat "$1/jobs/last-error")"
 }
+word_count() { printf 'input: /in\nmap: @words\nreduce: %s\n' "$1"; } # REDUCE
+wait_says() { # JOB-DIRECTORY PATTERN
+    timeout 100 cat "$1/wait" >said 2>&1
+    grep -q "^$2" said || fail "$1/wait says: $(cat said)"
+}

@@ -41,7 +41,7 @@ as 4001 sh -c 'printf "input: /logs/in\nmap: cat\noutput: /plain/out\n" >mnt/pla
 chmod 600 mnt/plain/own.job && setfacl -m u:4002:rw mnt/plain/own.job
 as 4001 mv mnt/plain/own.job mnt/jobs/ || fail "mv"
 wait_for 20 as 4001 grep -q "its ACL counts too" mnt/jobs/last-error || fail "it was not refused"
-[ ! -e mnt/jobs/own ] || fail "it has run"
+as 4001 grep -q "^failed to start" mnt/jobs/own/wait && [ ! -e mnt/jobs/own/spec ] || fail "it has run"
 
 say "the job's directory and its result open to those whom the ACL lets read the specification"
 setfacl -m u:4002:r mnt/jobs/own.job && as 4001 sh -c 'mv mnt/jobs/own.job mnt/plain && mv mnt/plain/own.job mnt/jobs' ||

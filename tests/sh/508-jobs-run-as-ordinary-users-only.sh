@@ -28,7 +28,7 @@ same "$(cat mnt/jobs/ordinary/out/part-00000)" 4321 "who ran it"
 
 say "not if the group may write to it; the user who submitted it is told"
 submit 4321 shared 002
-[ ! -e mnt/jobs/shared ] || fail "it was submitted"
+grep -q "^failed to start" mnt/jobs/shared/wait && [ ! -e mnt/jobs/shared/spec ] || fail "it was submitted"
 setpriv --reuid 4321 --clear-groups cat "$T/mnt/jobs/last-error" | grep -q 'nobody else may write' || fail "last-error"
 [ -z "$(cat mnt/jobs/last-error)" ] || fail "root reads another's last-error"
 

@@ -5,6 +5,7 @@
 #include <string.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/level.h"
+#include "mr/after.h"
 #include "mr/resume.h"
 #include "mr/stage.h"
 
@@ -59,37 +60,12 @@ static int add_history(const struct sweep *s, GHashTable *names)
     return MIN(rc, 0);
 }
 
-static int add_active(const struct sweep *s, struct bytes name, GHashTable *names)
-{
-    struct arena a CLEANUP(arena_finish) = {0};
-    struct spec *spec CLEANUP(spec_destroy) = NULL;
-    struct job_record j;
-    uint64_t version;
-    g_hash_table_add(names, g_strndup((const char *)name.p, name.n));
-    int rc = state_job(&s->c->state, &a, name, &j, &version);
-    if (rc < 0)
-        return rc == -ERR_NOT_FOUND ? 0 : rc;
-    if (!job_has_begun(&j) &&
-        spec_parse("spec", (const char *)j.spec.p, j.spec.n, &spec, NULL) == 0)
-        for (guint i = 0; i < spec->after->len; i++)
-            g_hash_table_add(names, g_strdup(spec->after->pdata[i]));
-    return 0;
-}
-
 static int read_needed(struct sweep *s)
 {
     g_autoptr(GHashTable) names = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
-    struct state_pair *active;
-    struct bytes lo, hi;
-    size_t n = 0;
-    key_registry_range(&s->c->arena, 'l', &lo, &hi);
     int rc = add_history(s, names);
     if (rc == 0)
-        rc = state_scan(&s->c->state, &s->c->arena, lo, hi, &active, &n);
-    for (size_t i = 0; i < n && rc == 0; i++) {
-        const struct bytes key = active[i].key;
-        rc = add_active(s, bytes_of(key.p + KEY_REGISTRY_HEAD, key.n - KEY_REGISTRY_HEAD), names);
-    }
+        rc = after_add_needed(&s->c->state, names);
     if (rc == 0)
         s->needed = TAKE(names);
     return rc;

@@ -147,9 +147,10 @@ bool hand_over_take(struct attempt *a);
 /* side_input_cache.c. Links the job's side inputs into the scratch directory. The user must not
  * own that yet, or could redirect the links. */
 NODISCARD int attempt_side_inputs(struct attempt *a);
-/* A command has failed: adds to a->msg what to do if a path that this machine lacks is one of the file
- * system. */
-void attempt_hint(struct attempt *a);
+
+/* command_advice.c. A command has failed: adds to a->msg what to do if it names a program or a file that
+ * is missing. errors: the last lines of its standard error. */
+void attempt_hint(struct attempt *a, const char *errors);
 
 /* extra_files.c. Makes $MR_OUT in the scratch directory, if the task runs commands. */
 NODISCARD int attempt_extra_dir(struct attempt *a);

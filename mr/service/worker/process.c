@@ -443,7 +443,7 @@ static int process_judge(struct process *p, const struct feeder *f)
         return attempt_failed(a, -ERR_FAILED, "writing the output: %s", strerror(-p->out.error));
     if (p->told_failed) {
         feed_locate_error(a, f->splits, f->n_splits, &a->msg);
-        attempt_hint(a);
+        attempt_hint(a, p->log.last->str);
         hint_memory(p);
         a->end.state = ATTEMPT_FAILED;
         return -ERR_FAILED;

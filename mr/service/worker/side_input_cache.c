@@ -218,19 +218,3 @@ int attempt_side_inputs(struct attempt *a)
     g_free(dir);
     return rc;
 }
-
-/* --- hints ------------------------------------------------------------------------------------ */
-
-void attempt_hint(struct attempt *a)
-{
-    const char *found = NULL;
-    for (guint i = 0; i < a->missing->len && !found; i++) {
-        const char *path = a->missing->pdata[i];
-        found = side_input_path(a->door->volume, &a->who.reads, path);
-        size_t at = strlen(a->msg.text);
-        if (found)
-            g_snprintf(a->msg.text + at, sizeof a->msg.text - at,
-                       "; the node has no %s: write \"files: %s\", and .%s in the command", path,
-                       found, strrchr(found, '/'));
-    }
-}

@@ -182,21 +182,22 @@ TEST(removed_files_are_deleted_many_at_a_time)
     fake_cluster_destroy(k);
 }
 
+/* A new mount first looks for removed files in all shards. */
+static void await_first_look(struct mount *m)
+{
+    T_EVENTUALLY(fake_read_behind(m->client, 'O') >= FAKE_SHARDS);
+}
+
 TEST(a_mount_asks_for_no_row_of_a_removed_file_that_it_knows)
 {
     struct fake_cluster *k = fake_cluster_create();
     struct mount m = mount_that_sleeps(k);
+    await_first_look(&m); /* or that finds the file before the unlink has cached its row */
     remove_new(&m);
     T_EVENTUALLY(fake_count_keys(k, 'O') == 0);
     assert_int_equal(fake_read_behind(m.client, 'I'), 0);
     mount_end(&m);
     fake_cluster_destroy(k);
-}
-
-/* A new mount first looks for removed files in all shards. */
-static void await_first_look(struct mount *m)
-{
-    T_EVENTUALLY(fake_read_behind(m->client, 'O') >= FAKE_SHARDS);
 }
 
 /* The mount that deletes the file has seen it when it was small. */

@@ -145,9 +145,9 @@ TEST(a_spec_that_others_can_write_is_refused)
     g.who.uid++;
     assert_int_equal(close_spec(&g, ino, false), -EPERM);
     g.who.uid--;
-    assert_false(rig_exists(&g, "/jobs/x"));
+    assert_false(rig_exists(&g, "/jobs/x/spec"));
     assert_int_equal(close_spec(&g, ino, false), 0);
-    assert_true(rig_exists(&g, "/jobs/x"));
+    assert_true(rig_exists(&g, "/jobs/x/spec"));
     rig_end(&g);
 }
 
@@ -158,7 +158,7 @@ TEST(a_spec_that_the_submitters_group_can_write_is_refused)
     g.who.gid = 54321; /* not one of his own, which no one else is in */
     assert_int_equal(close_spec(&g, put_spec(&g, 0664), false), -EPERM);
     T_CONTAINS(rig_cat(&g, NULL, "last-error"), "nobody else may write to it");
-    assert_false(rig_exists(&g, "/jobs/x"));
+    assert_false(rig_exists(&g, "/jobs/x/spec"));
     rig_end(&g);
 }
 

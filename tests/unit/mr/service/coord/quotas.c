@@ -145,19 +145,42 @@ TEST(a_job_ends_at_whichever_of_its_files_the_quota_of_jobs_is_full)
     }
 }
 
+#define SAVED_FILES 100
+
+/* Leaves the failed job x, whose saved work fills the quota of /jobs. */
+static void fill_with_saved_work(struct rig *g)
+{
+    rig_begin(g, 1);
+    rig_put(g, "/in", "good\nbad\n");
+    T_OK(rig_submit(
+        g, "x",
+        "input: /in\neach: line\ntries: 1\nmode: local\n"
+        "map: [ $1 = good ] && cd $MR_OUT && touch $(seq " G_STRINGIFY(SAVED_FILES) ")\n"));
+    assert_string_equal(rig_wait(g, "x"), "failed");
+    limit(g, "/jobs", "raftfs.quota.files", 0);
+    limit(g, "/jobs", "raftfs.quota.files", used_by(g, "/jobs").files + 1);
+}
+
 TEST(a_batch_whose_saved_work_fills_the_quota_can_be_submitted_again)
 {
     struct rig g;
-    rig_begin(&g, 1);
-    rig_put(&g, "/in", "good\nbad\n");
-    T_OK(rig_submit(&g, "x",
-                    "input: /in\neach: line\ntries: 1\nmode: local\n"
-                    "map: [ $1 = good ] && cd $MR_OUT && touch $(seq 30)\n"));
-    assert_string_equal(rig_wait(&g, "x"), "failed");
-    limit(&g, "/jobs", "raftfs.quota.files", 0);
-    limit(&g, "/jobs", "raftfs.quota.files", used_by(&g, "/jobs").files + 1);
+    fill_with_saved_work(&g);
     T_OK(rig_submit(&g, "x", "input: /in\nmap: cat\n"));
     assert_string_equal(rig_wait(&g, "x"), "done");
+    rig_end(&g);
+}
+
+/* The nodes that run the new job cannot know that the submitter is still reclaiming. */
+TEST(saved_work_has_left_half_of_the_quota_free_when_its_job_is_submitted_again)
+{
+    struct rig g;
+    fill_with_saved_work(&g);
+    rig_lead(&g, 0);
+    const uint64_t before = used_by(&g, "/jobs").files;
+    assert_true(before > SAVED_FILES);
+    T_OK(rig_submit(&g, "x", "input: /in\nmap: cat\n"));
+    const uint64_t own_files_max = 10; /* of the new run, and the texts of the old one */
+    assert_in_range(used_by(&g, "/jobs").files, 0, before / 2 + own_files_max);
     rig_end(&g);
 }
 

@@ -93,6 +93,23 @@ static void begin(struct rig *g)
     run(g, "x");
 }
 
+TEST(refusals_take_one_row_and_go_with_the_job)
+{
+    struct rig g;
+    begin(&g);
+    const size_t rows = rows_of(&g, "x");
+    for (int i = 0; i < 3; i++) {
+        assert_true(rig_submit(&g, "x", "typo\n") < 0);
+        assert_true(rig_submit(&g, "new", "typo\n") < 0);
+    }
+    T_EVENTUALLY(rows_of(&g, "x") <= rows + 1);
+    assert_int_equal(rows_of(&g, "new"), 2); /* the record and its directory */
+    remove_job(&g, "x");
+    remove_job(&g, "new");
+    T_EVENTUALLY(rows_of(&g, "x") + rows_of(&g, "new") == 0);
+    rig_end(&g);
+}
+
 TEST(a_removed_job_leaves_no_row_and_its_name_begins_anew)
 {
     struct rig g;
