@@ -42,6 +42,7 @@ struct guest_service {
     struct fair_pool *pool;
     GHashTable *held; /* of struct held, by key; the loop's, as the next one */
     int64_t held_all;
+    _Atomic unsigned n_locking; /* for guest_service_counters; the keeper sets it */
 
     pthread_mutex_t lock; /* all below */
     pthread_cond_t changed;

@@ -286,6 +286,15 @@ struct guest_service *guest_service_create(const struct daemon_conf *conf, const
     return s;
 }
 
+uint32_t guest_service_counters(const struct guest_service *s, struct counter *ret, uint32_t max)
+{
+    const unsigned n = s ? s->n_locking : 0;
+    if (n == 0 || max == 0)
+        return 0;
+    ret[0] = (struct counter){bytes_str("guests_locking"), n};
+    return 1;
+}
+
 /* With the lock. */
 static void hand_over(struct guest_service *s)
 {

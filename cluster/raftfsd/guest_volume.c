@@ -104,8 +104,10 @@ static void keep(struct guest_service *s)
         end_revoked(s);
         pthread_mutex_unlock(&s->lock);
         guests_tick(s->guests, clock_mono_ns());
+        s->n_locking = guests_count_locking(s->guests, clock_mono_ns() - UINT64_C(1000000000));
         pthread_mutex_lock(&s->lock);
     }
+    s->n_locking = 0;
 }
 
 static void *keeper_main(void *arg)

@@ -115,7 +115,8 @@ static uint32_t more_counters(void *ctx, struct counter *ret, uint32_t max)
     if (max == 0)
         return 0;
     ret[0] = (struct counter){bytes_str("job_min_uid"), d->conf.job_min_uid};
-    const uint32_t n = 1 + mount_watch_counters(d->mounts, ret + 1, max - 1);
+    uint32_t n = 1 + mount_watch_counters(d->mounts, ret + 1, max - 1);
+    n += guest_service_counters(d->guests, ret + n, max - n);
     return n + (d->jobs ? job_service_counters(d->jobs, ret + n, max - n) : 0);
 }
 

@@ -39,8 +39,8 @@ static bool is_unsafe(const GPtrArray *fstab, const struct mount_line *mount)
 static bool is_expected(const GPtrArray *fstab, const struct mount_line *line)
 {
     const struct mount_line *cluster = mount_table_cluster(fstab, line);
-    return cluster && mount_line_is_retried(cluster) && !mount_line_has(line, "noauto") &&
-           !mount_line_has(cluster, "x-systemd.idle-timeout") &&
+    return cluster && mount_line_has_retries(cluster) && !mount_line_has(cluster, "noauto") &&
+           !mount_line_has(line, "noauto") && !mount_line_has(cluster, "x-systemd.idle-timeout") &&
            (line == cluster || !mount_line_has(line, "x-systemd.automount"));
 }
 

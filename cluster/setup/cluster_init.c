@@ -365,6 +365,10 @@ static int make_all(struct maker *m, struct errmsg *msg)
         g_autofree char *data = machine_data_dir(m->dir, &m->nodes[i]);
         err = fill->put(fill->arg, m->nodes, m->n_nodes, data, msg);
     }
+    if (err == 0 && fill && fill->origin) {
+        g_autoptr(GString) origin = g_string_new(fill->origin);
+        err = files_write(path_of(m, INIT_ORIGIN), origin, msg);
+    }
     if (err == 0)
         err = make_confs(m, msg);
     for (unsigned i = 0; fill && i < m->n_nodes && err < 0; i++) {

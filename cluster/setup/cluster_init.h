@@ -24,6 +24,7 @@
 #include "cluster/base/proto/zones.h"
 
 #define INIT_UNFINISHED "init.unfinished"
+#define INIT_ORIGIN     "init.from"
 
 struct cluster_init_node {
     uint32_t id;
@@ -39,6 +40,7 @@ struct cluster_init_fill {
                struct errmsg *msg);
     void (*undo)(const char *data_dir); /* if something fails afterwards */
     void *arg;
+    const char *origin; /* identifies the data, and is kept in the file INIT_ORIGIN; may be NULL */
 };
 
 struct cluster_init {

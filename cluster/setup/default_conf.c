@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/setup/default_conf.h"
 
+#include <pwd.h>
+#include <stdlib.h>
 #include <unistd.h>
 #include "cluster/setup/cluster_cert.h"
 
@@ -23,4 +25,19 @@ char *default_conf(enum role role)
             path = readable_conf(c->name);
     }
     return path;
+}
+
+char *default_store_dir(void)
+{
+    const char *xdg = getenv("XDG_DATA_HOME"), *home = getenv("HOME");
+
+    if (xdg && *xdg == '/')
+        return g_build_filename(xdg, "raftfs", NULL);
+    if (geteuid() == 0)
+        return g_strdup("/var/lib/raftfs");
+    if (!home || *home != '/') { /* or each directory would have a store of its own */
+        const struct passwd *pw = getpwuid(geteuid());
+        home = pw ? pw->pw_dir : "/";
+    }
+    return g_build_filename(home, ".local/share/raftfs", NULL);
 }

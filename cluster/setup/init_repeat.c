@@ -28,6 +28,9 @@ static void remove_unfinished(const struct cluster_init *o)
     for (unsigned i = 0; i < o->n_nodes; i++) {
         g_autofree char *data = machine_data_dir(o->dir, &o->nodes[i]);
         g_autofree char *name = g_path_get_basename(data);
+        /* A node that has run has further files. */
+        if (o->fill && files_only(data, (const char *const[]){"identity", "wal", "groups", NULL}))
+            o->fill->undo(data);
         if (files_exist("%s", data) &&
             !files_only(data, (const char *const[]){"identity", "identity.new", NULL}))
             return;
@@ -41,6 +44,7 @@ static void remove_unfinished(const struct cluster_init *o)
     remove_holder(o->dir, "client");
     remove_holder(o->dir, "admin");
     remove_holder(o->dir, "ca");
+    remove_in(o->dir, INIT_ORIGIN, "");
 }
 
 static bool has_number(const struct conf *conf, const char *key, uint64_t wanted)
@@ -74,6 +78,12 @@ static const char *difference(const struct cluster_init *o, const struct cluster
     return has_number(conf, "groups", o->groups) ? NULL : "groups";
 }
 
+static bool has_origin(const char *dir, const char *origin)
+{
+    g_autofree char *path = g_build_filename(dir, INIT_ORIGIN, NULL), *text = NULL;
+    return g_file_get_contents(path, &text, NULL, NULL) && g_strcmp0(text, origin) == 0;
+}
+
 int init_repeat(const struct cluster_init *o, struct errmsg *msg)
 {
     int err = files_check_writable(o->dir, msg);
@@ -87,6 +97,12 @@ int init_repeat(const struct cluster_init *o, struct errmsg *msg)
     if (!files_exist("%s/admin.conf", o->dir))
         return errmsg_set(msg, -ERR_EXISTS,
                           "directory %s is not empty: a new cluster needs a directory of its own",
+                          o->dir);
+    if (o->fill && !has_origin(o->dir, o->fill->origin))
+        return errmsg_set(msg, -ERR_EXISTS,
+                          "%s has a cluster that may lack files of this store: it has another "
+                          "origin, or the store was mounted since. Copy the files between two "
+                          "mounts, and add nodes with `raftfsctl node add --ssh`",
                           o->dir);
     for (const struct cluster_init_node *n = o->nodes; n < o->nodes + o->n_nodes; n++) {
         const char *what = cluster_cert_is_removed(o->dir, n->id) ? "nodes" : difference(o, n);

@@ -195,13 +195,13 @@ bool mount_line_has(const struct mount_line *line, const char *option)
 /* fs/fuse/options.c has the same rule. */
 char *mount_line_conf(const struct mount_line *line)
 {
-    static const char *const placeholders[] = {"", "none", "raftfs", "fuse", NULL};
+    static const char *const private_store_sources[] = {"", "none", "raftfs", "fuse", NULL};
     const char *value = find_option(line, "conf");
     if (!mount_line_is_raftfs(line) || is_bind(line) || mount_line_has(line, "data") ||
         mount_line_has(line, "replicas") || mount_line_has(line, "backup"))
         return NULL;
     if (!value || *value != '=')
-        return g_strv_contains(placeholders, line->source) ? NULL : g_strdup(line->source);
+        return g_strv_contains(private_store_sources, line->source) ? NULL : g_strdup(line->source);
     g_autofree char *path = g_strndup(value + 1, strcspn(value + 1, ","));
     return tidy_path(path);
 }
@@ -213,10 +213,27 @@ bool mount_line_is_for_users(const struct mount_line *line)
            mount_line_has(line, "owner") || mount_line_has(line, "group");
 }
 
+/* `unit` is a regular expression. These options may be repeated. */
+static bool is_wanted_by(const struct mount_line *line, const char *unit)
+{
+    g_autofree char *pattern =
+        g_strdup_printf("(^|,)x-systemd\\.(wanted|required)-by=%s(,|$)", unit);
+    return g_regex_match_simple(pattern, line->options->str, G_REGEX_RAW, 0);
+}
+
+bool mount_line_has_retries(const struct mount_line *line)
+{
+    const bool overrides_noauto =
+        is_wanted_by(line, ".*") && !mount_line_has(line, "x-systemd.automount");
+    return mount_line_is_raftfs(line) && mount_line_has(line, "_netdev") &&
+           (overrides_noauto || !mount_line_has(line, "noauto"));
+}
+
 bool mount_line_is_retried(const struct mount_line *line)
 {
-    return mount_line_is_raftfs(line) && mount_line_has(line, "_netdev") &&
-           !mount_line_has(line, "noauto");
+    return mount_line_has_retries(line) &&
+           (!is_wanted_by(line, ".*") ||
+            is_wanted_by(line, "(remote-fs|multi-user|default)\\.target"));
 }
 
 bool mount_table_allows(const GPtrArray *fstab, const struct mount_line *line, const char *option)

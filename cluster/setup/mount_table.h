@@ -52,5 +52,7 @@ bool mount_table_restrict(const GPtrArray *fstab, struct mount_line *line);
 /* May it need them, although it is not recognised, as with a wrapper script? `is_mounted`: its target has a raftfs. */
 bool mount_table_is_doubtful(const GPtrArray *fstab, const struct mount_line *line,
                              bool is_mounted);
-/* Is it retried from the boot on? cluster/install/generator.sh has the same rule. */
+/* Does it get a unit that retries it? cluster/install/generator.sh has the same rule. */
+bool mount_line_has_retries(const struct mount_line *line);
+/* Is it retried from the boot on? Not if x-systemd.wanted-by or required-by leave that to units that may never start. */
 bool mount_line_is_retried(const struct mount_line *line);

@@ -34,7 +34,7 @@
 #define WANTED                                                                                     \
     (FUSE_DIRECT_IO_ALLOW_MMAP | FUSE_HANDLE_KILLPRIV_V2 | FUSE_PARALLEL_DIROPS | FUSE_SETXATTR_EXT)
 
-static bool long_setxattr; /* set by INIT */
+static bool long_setxattr, killpriv_v2; /* set by INIT */
 
 /* Of the request that this thread serves. */
 static _Thread_local enum fsetid_verdict fsetid;
@@ -113,12 +113,18 @@ void channel_reply_attr(fuse_req_t req, const struct stat *st, double seconds)
     (void)fuse_reply_buf(req, (const char *)&reply, sizeof(reply));
 }
 
+/* Before Linux 5.11 no truncation has the flag that clears suid, so its absence says nothing. */
+static enum fsetid_verdict verdict_without_flag(void)
+{
+    return killpriv_v2 ? FSETID_GRANTED : FSETID_UNTOLD;
+}
+
 /* An OPEN or CREATE tells only if it truncates a file that exists. */
 static enum fsetid_verdict verdict_of_open(uint32_t flags, uint32_t open_flags)
 {
     if (open_flags & FUSE_OPEN_KILL_SUIDGID)
         return FSETID_REFUSED;
-    return (flags & O_TRUNC) && !(flags & O_EXCL) ? FSETID_GRANTED : FSETID_UNTOLD;
+    return (flags & O_TRUNC) && !(flags & O_EXCL) ? verdict_without_flag() : FSETID_UNTOLD;
 }
 
 static enum fsetid_verdict verdict_of(const struct fuse_in_header *h)
@@ -137,7 +143,7 @@ static enum fsetid_verdict verdict_of(const struct fuse_in_header *h)
         return verdict_of_open(create->flags, create->open_flags);
     case FUSE_SETATTR: /* a chown has the flag for everybody */
         if (setattr->valid & FATTR_SIZE)
-            return setattr->valid & FATTR_KILL_SUIDGID ? FSETID_REFUSED : FSETID_GRANTED;
+            return setattr->valid & FATTR_KILL_SUIDGID ? FSETID_REFUSED : verdict_without_flag();
     }
     return FSETID_UNTOLD;
 }
@@ -157,9 +163,13 @@ const struct fuse_in_header *channel_request(void)
     return current;
 }
 
-/* The flags of an INIT of `n` bytes. Before Linux 5.17 the request ends where flags2 would begin. */
-static uint64_t init_flags(const struct fuse_init_in *init, size_t n)
+/* The flags of an INIT. Before Linux 5.17 the request ends where flags2 would begin. */
+static uint64_t init_flags(const struct fuse_buf *request)
 {
+    const struct fuse_in_header *h = request->mem;
+    const struct fuse_init_in *init = (const void *)(h + 1);
+    const size_t n = request->size - MIN(request->size, sizeof(*h));
+
     if (n < offsetof(struct fuse_init_in, flags2))
         return 0;
     bool extended = n >= sizeof(*init) && (init->flags & FUSE_INIT_EXT);
@@ -243,7 +253,7 @@ int channel_greet(struct fuse_session *session, const struct fuse_buf *request, 
 
     if (request->size < sizeof(*h) || h->opcode != FUSE_INIT)
         return -EPROTO;
-    const uint64_t offered = init_flags((const void *)(h + 1), request->size - sizeof(*h));
+    const uint64_t offered = init_flags(request);
     if (idmap && !(offered & FUSE_ALLOW_IDMAP))
         return -EOPNOTSUPP;
     const uint64_t ours = (offered & WANTED) | (idmap ? FUSE_ALLOW_IDMAP : 0);
@@ -252,6 +262,7 @@ int channel_greet(struct fuse_session *session, const struct fuse_buf *request, 
         return (int)n;
     if (n == (ssize_t)sizeof(m)) {
         long_setxattr = ours & FUSE_SETXATTR_EXT;
+        killpriv_v2 = ours & FUSE_HANDLE_KILLPRIV_V2;
         m.init.flags |= (uint32_t)ours;
         m.init.flags2 |= (uint32_t)(ours >> 32);
     }
@@ -269,5 +280,7 @@ int channel_resume(struct fuse_session *session, const struct fuse_buf *request,
     const ssize_t n = capture_answer(session, request, &h, sizeof(h));
 
     long_setxattr = features & FUSE_SETXATTR_EXT;
+    /* Older versions do not record it in `features`, but they too accept it whenever it is offered. */
+    killpriv_v2 = init_flags(request) & FUSE_HANDLE_KILLPRIV_V2;
     return n < 0 ? (int)n : h.error;
 }

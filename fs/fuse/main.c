@@ -12,7 +12,7 @@
 #include "cluster/base/log.h"
 #include "cluster/base/version.h"
 #include "cluster/client/conf.h"
-#include "cluster/setup/default_conf.h"
+#include "fs/fuse/advice.h"
 #include "fs/fuse/daemon.h"
 #include "fs/fuse/libfuse_log.h"
 #include "fs/fuse/mount.h"
@@ -77,27 +77,14 @@ static int fail(const struct errmsg *msg, int status)
     return status;
 }
 
-/* On a machine of a cluster, the user has most likely forgotten to name it. */
-static void warn_of_private_store(const struct options *o)
-{
-    if (o->source || o->conf || o->data || o->replicas || o->backup)
-        return;
-    g_autofree char *conf = default_conf(ROLE_CLIENT);
-    if (!conf)
-        conf = default_conf(ROLE_GUEST);
-    if (conf)
-        (void)fprintf(stderr,
-                      "raftfs: this mounts a private store, which no other machine sees. For the "
-                      "cluster, unmount it and run: raftfs %s %s\n",
-                      conf, o->mount_point);
-}
-
 static int run_command(struct options *o, struct fuse_args *args, char **argv)
 {
     struct errmsg msg = {0};
 
-    if (options_parse(args, o, &msg) < 0)
-        return fail(&msg, 2);
+    if (options_parse(args, o, &msg) < 0) {
+        struct errmsg of_verb;
+        return fail(argv[0] && argv[1] && advice_check_verb(argv[1], &of_verb) < 0 ? &of_verb : &msg, 2);
+    }
     if (o->help)
         usage();
     if (o->version)
@@ -108,14 +95,11 @@ static int run_command(struct options *o, struct fuse_args *args, char **argv)
         return restart_command(o->mount_point);
     if (o->remount)
         return mount_remount(o->mount_point, o->flags, &msg) < 0 ? fail(&msg, 1) : 0;
-    if (o->conf && g_file_test(o->conf, G_FILE_TEST_IS_DIR)) {
-        (void)errmsg_set(&msg, -ERR_CONFIG, "%s is a directory: give a cluster's client.conf, or -o backup=%s to "
-                         "mount a backup", o->conf, o->conf);
+    if (advice_check_operands(o, &msg) < 0)
         return fail(&msg, 1);
-    }
     if (o->conf && client_conf_warning(o->conf, &msg))
         (void)fprintf(stderr, "raftfs: warning: %s\n", msg.text);
-    warn_of_private_store(o);
+    advice_warn_of_private_store(o);
     prepare_daemon();
     return holder_main(o, args, argv);
 }

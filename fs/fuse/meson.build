@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 executable('raftfs',
-  'channel.c', 'embedded.c', 'intake.c', 'link_race.c', 'main.c', 'status/metrics.c', 'mount.c', 'status/op_stats.c',
+  'advice.c', 'channel.c', 'embedded.c', 'intake.c', 'link_race.c', 'main.c', 'status/metrics.c', 'mount.c', 'status/op_stats.c',
   'ops.c', 'ops_file.c', 'ops_lock.c', 'options.c', 'status/outage_log.c', 'permission.c', 'rename_lookup.c',
   'reporter.c', 'request.c', 'status/status_dir.c', 'synthetic.c', 'umount_helper.c', 'status/writeback_status.c', 'workers.c',
   'status/quota_status.c', 'snapdir/snapdir.c', 'snapdir/snapdir_diff.c', 'snapdir/snapdir_nodes.c',

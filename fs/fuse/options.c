@@ -7,6 +7,7 @@
 #include <unistd.h>
 #include "fs/fuse/options.h"
 #include "cluster/base/text/size.h"
+#include "fs/fuse/advice.h"
 
 #ifndef MS_NOSYMFOLLOW
 #define MS_NOSYMFOLLOW 256
@@ -126,7 +127,7 @@ static int take_name(struct parse *p, const char *arg)
 static int take_max_read(struct parse *p, const char *arg)
 {
     uint64_t size;
-    if (size_parse(bytes_str(strchr(arg, '=') + 1), UINT_MAX, &size) < 0)
+    if (size_parse_units(bytes_str(strchr(arg, '=') + 1), UINT_MAX, &size) < 0)
         return errmsg_set(p->msg, -ERR_CONFIG, "%s: expected a size below 4G, such as 128K", arg);
     p->o.max_read = (unsigned)size;
     return 0;
@@ -137,7 +138,7 @@ static int take_readahead(struct parse *p, const char *arg)
     const struct bytes text = bytes_str(strchr(arg, '=') + 1);
     const uint64_t per_kib = text.n > 0 && g_ascii_isdigit(text.p[text.n - 1]) ? 1 : KIB(1);
     uint64_t size;
-    if (size_parse(text, READAHEAD_MAX_KIB * per_kib, &size) < 0)
+    if (size_parse_units(text, READAHEAD_MAX_KIB * per_kib, &size) < 0)
         return errmsg_set(p->msg, -ERR_CONFIG,
                           "%s: expected a number of KiB from 0 to %d, or a size such as 2M", arg,
                           READAHEAD_MAX_KIB);
@@ -170,9 +171,8 @@ static int take(void *data, const char *arg, int key, struct fuse_args *out UNUS
         p->o.shared |= g_str_has_prefix(arg, "allow_");
         return 1;
     }
-    const bool is_of_nfs = g_str_has_prefix(arg, "subdir") || g_str_has_suffix(arg, "_squash");
-    p->r = errmsg_set(p->msg, -ERR_CONFIG, "there is no option %s; see %s", arg,
-                      is_of_nfs ? "COMING FROM NFS in raftfs(7)" : "`raftfs --help` or raftfs(1)");
+    p->r =
+        errmsg_set(p->msg, -ERR_CONFIG, "there is no option %s; %s", arg, advice_for_option(arg));
     return -1;
 }
 
@@ -288,7 +288,8 @@ int options_parse(struct fuse_args *args, struct options *o, struct errmsg *msg)
     int r = fuse_opt_parse(args, &p, ours, take);
 
     if (r < 0 && p.r == 0)
-        p.r = errmsg_set(msg, -ERR_CONFIG, "an option has a missing or invalid value");
+        p.r = errmsg_set(msg, -ERR_CONFIG,
+                         "an option has a missing or invalid value; see `raftfs --help`");
     if (p.r == 0 && p.o.restart && !p.o.help && (given != 2 || !p.o.mount_point))
         p.r = errmsg_set(msg, -ERR_CONFIG,
                          "--restart takes a mount point and nothing else; the options stay");

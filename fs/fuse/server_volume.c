@@ -6,6 +6,7 @@
 #include "cluster/base/log.h"
 #include "cluster/base/text/shorten.h"
 #include "fs/data/data.h"
+#include "fs/fuse/base/mount_unit.h"
 #include "fs/fuse/embedded.h"
 #include "fs/fuse/handles.h"
 #include "fs/fuse/libfuse_log.h"
@@ -83,11 +84,14 @@ static int open_volume(struct server *s, unsigned ms, struct errmsg *msg)
     return r;
 }
 
-/* At boot, services would hang on a group that is not back, and so would systemd for a bind mount. It gives
- * the processes of each unit this variable. */
+/* At boot, services would hang on a group that is not back, and so would systemd for a bind mount. */
 static bool needs_every_group(const struct server *s)
 {
-    return s->options.by_mount && !s->takes_over && g_getenv("INVOCATION_ID");
+    g_autofree char *cgroups = NULL;
+
+    return s->options.by_mount && !s->takes_over &&
+           g_file_get_contents("/proc/self/cgroup", &cgroups, NULL, NULL) &&
+           is_in_mount_unit(cgroups);
 }
 
 /* -ERR_UNREACHABLE: not within this time, and msg says why. */

@@ -73,5 +73,7 @@ void guests_take_evictions(struct guests *g, uint64_t key, uint64_t mount, struc
  * their locks. Also closes open files that were moved out of a guest's directory. Blocks as the
  * volume does. now_ns: clock_mono_ns. */
 void guests_tick(struct guests *g, uint64_t now_ns);
+/* How many mounts have kept a file locked from this time (clock_mono_ns) until now. */
+unsigned guests_count_locking(struct guests *all, uint64_t since_ns);
 /* Makes all current and future waits fail with EINTR. Call it before guests_destroy. */
 void guests_cancel(struct guests *g);

@@ -4,6 +4,7 @@
  * all guests of a node are one mount, so lock owners are mapped to ids that no two guest mounts
  * share.
  */
+#include "cluster/base/clock.h"
 #include "fs/data/data.h"
 #include "fs/guest/impl.h"
 
@@ -13,9 +14,10 @@
 /* The locks that the mount was granted of one file, and has not unlocked. */
 struct held {
     fs_ino ino;
-    uint64_t session; /* the node's, when the first was granted */
-    GArray *ranges;   /* struct range; never empty */
-    uint64_t aborts;  /* guest.aborts then, or when an unlock last waited for those */
+    uint64_t session;  /* the node's, when the first was granted */
+    GArray *ranges;    /* struct range; never empty */
+    uint64_t aborts;   /* guest.aborts then, or when an unlock last waited for those */
+    uint64_t since_ns; /* when the first was granted */
 };
 
 static void held_destroy(gpointer p)
@@ -38,6 +40,24 @@ bool locks_held(struct guest *g, fs_ino ino)
     bool held = ino ? g_hash_table_contains(g->held, &ino) : g_hash_table_size(g->held) > 0;
     pthread_mutex_unlock(&g->all->lock);
     return held;
+}
+
+static gboolean is_held_since(gpointer ino, gpointer held, gpointer since_ns)
+{
+    return ((const struct held *)held)->since_ns <= *(const uint64_t *)since_ns;
+}
+
+unsigned guests_count_locking(struct guests *all, uint64_t since_ns)
+{
+    unsigned n = 0;
+
+    pthread_mutex_lock(&all->lock);
+    for (guint i = 0; i < all->mounts->len; i++) {
+        const struct guest *g = all->mounts->pdata[i];
+        n += g_hash_table_find(g->held, is_held_since, &since_ns) != NULL;
+    }
+    pthread_mutex_unlock(&all->lock);
+    return n;
 }
 
 bool locks_lost(struct guest *g, fs_ino ino)
@@ -63,8 +83,8 @@ static void record_lock(struct guest *g, fs_ino ino, const struct volume_lock *l
     struct held *h = g_hash_table_lookup(g->held, &ino);
     if (!h) {
         h = g_new(struct held, 1);
-        *h =
-            (struct held){ino, session, g_array_new(FALSE, FALSE, sizeof(struct range)), g->aborts};
+        *h = (struct held){ino, session, g_array_new(FALSE, FALSE, sizeof(struct range)), g->aborts,
+                           clock_mono_ns()};
         g_hash_table_insert(g->held, &h->ino, h);
     }
     ranges_set(h->ranges, &range, lock->type == F_UNLCK);

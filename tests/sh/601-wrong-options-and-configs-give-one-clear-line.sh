@@ -27,6 +27,9 @@ same "$(grep -c "Connection refused" .err)" 2 "lines on stderr: what it waits fo
 
 say "raftfsctl"
 one_line raftfsctl frobnicate -- "frobnicate"
+one_line raftfsctl quota set /home 10GB -- setfattr
+one_line raftfsctl upgrade roll --ssh --install new.tar.gz -- --install=ARCHIVE
+one_line raftfsctl upgrade roll --ssh ann@ -- --ssh=USER@
 raftfsctl init "$T/c" --node n1=127.0.0.1:$(free_port) >/dev/null || fail "init"
 one_line raftfsctl init "$T/c" --node n1=127.0.0.1:1 -- "$T/c"
 one_line raftfsctl init "$T/c2" --node n1=nonsense -- "nonsense"

@@ -2,6 +2,7 @@
 #include "fs/fuse/relay/privilege.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include "fs/acl/acl.h"
 #include "fs/fuse/base/caller_privilege.h"
 #include "fs/saved/resume.h"
@@ -45,4 +46,27 @@ int relay_apply_privilege(struct fuse_in_header *h)
         return EPERM; /* here, because a certificate for one user makes the node ignore the uid */
     h->uid = privileged ? 0 : h->uid ? h->uid : NOBODY;
     return 0;
+}
+
+static bool lacks_fsetid(const struct fuse_in_header *h)
+{
+    struct caller_privilege process;
+    const struct volume_caller who = {.uid = h->uid, .source = &process.source};
+
+    caller_privilege_init(&process, (pid_t)h->pid, h->uid);
+    return !capable_on_mount(&who, CAP_FSETID);
+}
+
+void relay_flag_truncation(struct fuse_in_header *h)
+{
+    struct fuse_open_in *open = (void *)(h + 1);
+    struct fuse_create_in *create = (void *)(h + 1);
+    struct fuse_setattr_in *setattr = (void *)(h + 1);
+
+    if (h->opcode == FUSE_OPEN && (open->flags & O_TRUNC) && lacks_fsetid(h))
+        open->open_flags |= FUSE_OPEN_KILL_SUIDGID;
+    if (h->opcode == FUSE_CREATE && (create->flags & O_TRUNC) && lacks_fsetid(h))
+        create->open_flags |= FUSE_OPEN_KILL_SUIDGID;
+    if (h->opcode == FUSE_SETATTR && (setattr->valid & FATTR_SIZE) && lacks_fsetid(h))
+        setattr->valid |= FATTR_KILL_SUIDGID;
 }

@@ -12,5 +12,8 @@
 
 /* May change h->uid. 0, or the errno with which the request is refused. A SETXATTR has the short form. Reads /proc. */
 NODISCARD int relay_apply_privilege(struct fuse_in_header *h);
+/* For a kernel without FUSE_HANDLE_KILLPRIV_V2: adds the flag by which a truncation clears suid and sgid, unless the
+ * caller has CAP_FSETID. The node trusts its absence. Reads /proc. */
+void relay_flag_truncation(struct fuse_in_header *h);
 /* Whether it sets the attribute by which the mount's administrator accepts losses. No node gets that. */
 bool relay_is_command(const struct fuse_in_header *h);

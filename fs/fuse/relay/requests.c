@@ -215,6 +215,8 @@ void relay_serve(struct worker *w)
         kernel_refuse(w->relay->device, w->h->unique, error ? error : run_command(w));
         return;
     }
+    if (!(w->relay->features & FUSE_HANDLE_KILLPRIV_V2))
+        relay_flag_truncation(w->h);
     switch (w->h->opcode) {
     case FUSE_INTERRUPT:
         take_interrupt(w);

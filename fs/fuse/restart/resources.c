@@ -5,13 +5,13 @@
 #include <fcntl.h>
 #include <fuse_lowlevel.h>
 #include <poll.h>
-#include <pwd.h>
 #include <stdio.h>
 #include <sys/mman.h>
 #include <sys/mount.h>
 #include <unistd.h>
 #include "cluster/base/log.h"
 #include "cluster/base/text/shorten.h"
+#include "cluster/setup/default_conf.h"
 #include "fs/fuse/embedded.h"
 #include "fs/fuse/libfuse_log.h"
 #include "fs/fuse/mount.h"
@@ -40,22 +40,6 @@ static int open_log(struct resources *res, struct errmsg *msg)
     log_to(fd);
     res->logs = true;
     return 0;
-}
-
-/* $XDG_DATA_HOME/raftfs, ~/.local/share/raftfs; root: /var/lib/raftfs. */
-static char *default_data_dir(void)
-{
-    const char *xdg = getenv("XDG_DATA_HOME"), *home = getenv("HOME");
-
-    if (xdg && *xdg == '/')
-        return g_build_filename(xdg, "raftfs", NULL);
-    if (geteuid() == 0)
-        return g_strdup("/var/lib/raftfs");
-    if (!home || *home != '/') { /* or each directory would have a store of its own */
-        const struct passwd *pw = getpwuid(geteuid());
-        home = pw ? pw->pw_dir : "/";
-    }
-    return g_build_filename(home, ".local/share/raftfs", NULL);
 }
 
 /* A server that entered a directory under the mount would wait for itself. */
@@ -102,7 +86,7 @@ static int find_backups(struct resources *res, struct errmsg *msg)
 static int lock_private_store(struct resources *res, struct errmsg *msg)
 {
     const struct options *o = res->options;
-    g_autofree char *dir = o->data ? g_canonicalize_filename(o->data, NULL) : default_data_dir();
+    g_autofree char *dir = o->data ? g_canonicalize_filename(o->data, NULL) : default_store_dir();
     int r = mount_check_data_dir(res->told.mount_point, dir, msg);
 
     if (r == 0)

@@ -94,4 +94,27 @@ TEST(an_unknown_line_is_doubtful_if_it_may_give_an_unsafe_raftfs)
     assert_false(is_doubtful("/p/a /a none bind,ro\nnone /p fuse.raftfs data=/d", true));
 }
 
+static void retries_are(const char *options, bool present, bool from_boot)
+{
+    g_autofree char *text = g_strconcat(KV "_netdev,", options, NULL);
+    g_autoptr(GPtrArray) table = mount_table_parse(text);
+    assert_int_equal(mount_line_has_retries(table->pdata[0]), present);
+    assert_int_equal(mount_line_is_retried(table->pdata[0]), from_boot);
+}
+
+TEST(a_line_that_names_units_is_retried_from_the_boot_only_if_every_boot_starts_one)
+{
+    retries_are("nofail", true, true);
+    retries_are("x-systemd.wanted-by=a.service", true, false);
+    retries_are("x-systemd.required-by=a.service", true, false);
+    retries_are("x-systemd.wanted-by=multi-user.target,x-systemd.wanted-by=a.service", true, true);
+}
+
+TEST(a_named_unit_overrides_noauto_except_for_an_automount)
+{
+    retries_are("noauto", false, false);
+    retries_are("noauto,x-systemd.wanted-by=a.service", true, false);
+    retries_are("noauto,x-systemd.automount,x-systemd.wanted-by=a.service", false, false);
+}
+
 T_MAIN()

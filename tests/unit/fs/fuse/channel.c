@@ -164,6 +164,43 @@ TEST(the_kernel_says_who_may_not_leave_suid_on_what_he_changes)
     assert_int_equal(channel_fsetid(), FSETID_REFUSED);
 }
 
+static void truncations_without_the_flag_are(enum fsetid_verdict verdict)
+{
+    hear(FUSE_OPEN, &(struct fuse_open_in){.flags = O_TRUNC}, sizeof(struct fuse_open_in));
+    assert_int_equal(channel_fsetid(), verdict);
+    hear(FUSE_CREATE, &(struct fuse_create_in){.flags = O_TRUNC}, sizeof(struct fuse_create_in));
+    assert_int_equal(channel_fsetid(), verdict);
+    hear(FUSE_SETATTR, &(struct fuse_setattr_in){.valid = FATTR_SIZE},
+         sizeof(struct fuse_setattr_in));
+    assert_int_equal(channel_fsetid(), verdict);
+}
+
+TEST(an_absent_flag_keeps_suid_only_with_killpriv_v2)
+{
+    greet(FUSE_HANDLE_KILLPRIV_V2, 0);
+    truncations_without_the_flag_are(FSETID_GRANTED);
+    greet(0, 0);
+    truncations_without_the_flag_are(FSETID_UNTOLD);
+}
+
+static void resume(uint32_t offered)
+{
+    const struct fuse_init_in in = {.flags = offered};
+    union request_buffer r = request_of(FUSE_INIT, &in, sizeof(in));
+
+    device = open("/dev/null", O_WRONLY | O_CLOEXEC);
+    T_OK(channel_resume(NULL, &(struct fuse_buf){.mem = &r, .size = r.h.len}, 0));
+    close(device);
+}
+
+TEST(a_restarted_process_learns_of_killpriv_v2_from_the_saved_init)
+{
+    resume(FUSE_HANDLE_KILLPRIV_V2);
+    truncations_without_the_flag_are(FSETID_GRANTED);
+    resume(0);
+    truncations_without_the_flag_are(FSETID_UNTOLD);
+}
+
 TEST(the_kernel_says_whether_an_acl_clears_sgid)
 {
     struct fuse_setxattr_in in = {.setxattr_flags = FUSE_SETXATTR_ACL_KILL_SGID};

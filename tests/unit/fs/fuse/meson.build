@@ -17,6 +17,7 @@ foreach path, t : {
   'intake': {'sources': ['fuse/intake.c'], 'threads': true},
   'interrupt': {'sources': ['fuse/base/interrupt.c', '../cluster/client/cancel.c', '../cluster/client/withdrawal.c']},
   'link_race': {'sources': ['fuse/link_race.c', 'fuse/base/threads.c', 'acl/capability.c']},
+  'mount_unit': {},
   'permission': {'sources': ['fuse/permission.c', 'acl/acl.c', 'acl/capability.c']},
   'rename_lookup': {'sources': ['fuse/rename_lookup.c', 'fuse/base/threads.c']},
   'snapdir/snapdir_nodes': {'sources': ['fuse/snapdir/snapdir_nodes.c']},

@@ -13,6 +13,7 @@
 #include "fs/fuse/kcache/kcache.h"
 #include "fs/fuse/relay/relay.h"
 #include "fs/fuse/relay/kernel.h"
+#include "fs/fuse/relay/privilege.h"
 #include "fs/saved/records.h"
 #include "tests/lib/t.h"
 #include "fs/fuse/base/slots.h"
@@ -670,6 +671,20 @@ TEST(requests_after_a_restart_have_the_next_generation)
     set_all(WORKS);
     (void)take_over((struct saved_guest){.mount = 7, .node = 2, .generation = 5});
     assert_int_equal(cluster.generation, 6);
+}
+
+TEST(an_unprivileged_truncation_gets_the_flag_that_an_old_kernel_omits)
+{
+    struct {
+        struct fuse_in_header h;
+        struct fuse_open_in in;
+    } m = {{.opcode = FUSE_OPEN, .uid = 1000}, {.flags = O_WRONLY}};
+
+    relay_flag_truncation(&m.h);
+    assert_int_equal(m.in.open_flags, 0);
+    m.in.flags |= O_TRUNC;
+    relay_flag_truncation(&m.h);
+    assert_int_equal(m.in.open_flags, FUSE_OPEN_KILL_SUIDGID);
 }
 
 T_MAIN()
