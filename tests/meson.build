@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 subdir('lib')
-foreach layer : ['base', 'activity', 'http', 'raft', 'store', 'kv', 'client', 'node', 'setup', 'survey', 'web', 'ctl', 'fs', 'backup', 'mr']
+foreach layer : ['base', 'activity', 'http', 'raft', 'store', 'kv', 'client', 'node', 'setup', 'survey', 'web', 'ctl', 'fs', 'backup', 'mr', 'archive']
   subdir('unit' / layer)
 endforeach
 subdir('trace')

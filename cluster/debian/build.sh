@@ -10,18 +10,15 @@ top=$(cd "$here/../.." && pwd)
 out=${1:-$top/build/debian}
 work=$out/work
 rm -rf "$work"
-mkdir -p "$work/raftfs"
+sh "$top/cluster/install/copy-source.sh" "$work/raftfs"
 
 version=$(sed -n "s/^  version: '\(.*\)',/\1/p" "$top/meson.build")
 cd "$top"
 if [ -e .git ]; then
     version=$version+$(TZ=UTC git log -1 --date=format-local:%Y%m%d.%H%M%S --format=%cd.%h)
     date=$(git log -1 --format=%cD)
-    git ls-files -z --cached --others --exclude-standard | xargs -0 cp --parents -a -t "$work/raftfs"
-    sh cluster/base/commit.sh >"$work/raftfs/.commit"
 else # out of a tarball
     date=$(date -R -r meson.build)
-    find . -mindepth 1 -maxdepth 1 ! -name 'build*' -exec cp -a -t "$work/raftfs" {} +
 fi
 
 cd "$work/raftfs"

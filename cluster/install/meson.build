@@ -23,9 +23,10 @@ install_data('raftfs.sysusers', rename: 'raftfs.conf', install_dir: prefix / 'li
 install_data('alerts.yml', 'grafana.json', install_dir: get_option('datadir') / 'raftfs')
 install_data('LICENSE', install_dir: get_option('datadir') / 'doc/raftfs')
 
-# One file completes all three; bash looks for one by the command's name.
+# One file completes all programs; bash looks for one by the command's name.
 completions = get_option('datadir') / 'bash-completion/completions'
 install_data('completion.bash', rename: 'raftfs', install_dir: completions)
+install_symlink('raftfs-run', pointing_to: 'raftfs', install_dir: completions)
 install_symlink('raftfsd', pointing_to: 'raftfs', install_dir: completions)
 install_symlink('raftfsctl', pointing_to: 'raftfs', install_dir: completions)
 

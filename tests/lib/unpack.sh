@@ -3,7 +3,8 @@
 # unpacked into BUILD/NAME instead. Sourced by run.sh, which sets $build.
 #
 #   unpack_programs   promtool and DuckDB (sh/592), which it adds to PATH; smbd (sh/241); PostgreSQL (sh/395, sh/705);
-#                     Redis (sh/705); sshd and sudo (ssh_machines.sh)
+#                     Redis (sh/705); sshd and sudo (sshd.sh); glibc 2.34 (oldest_system.sh)
+#   unpack_kubernetes its control plane and etcd (sh/618), which it adds to PATH
 
 # shellcheck shell=sh disable=SC2154 # run.sh sets it
 
@@ -15,6 +16,22 @@ unpack() { # NAME PACKAGE...
         cd "$into" && apt-get -qq download "$@" &&
             for deb in ./*.deb; do dpkg-deb -x "$deb" . && rm "$deb" || exit 1; done && echo "$*" >packages
     ) >/dev/null 2>&1
+}
+
+unpack_conda() { # NAME PACKAGE...
+    into=$build/$1
+    shift
+    [ "$(cat "$into/packages" 2>/dev/null)" != "$*" ] || return 0
+    rm -rf "$into" &&
+        micromamba create -y -r "$build/conda" -p "$into" --override-channels -c conda-forge "$@" >"$into.log" 2>&1 &&
+        echo "$*" >"$into/packages"
+}
+
+# A download of 156 MB that only a long test needs. The version is the one that raftfs-tasks(7) names.
+unpack_kubernetes() {
+    PATH=$PATH:$build/kubernetes/bin
+    unpack_conda kubernetes kubernetes-server=1.34 kubernetes-client=1.34 etcd ||
+        echo "Kubernetes cannot be had: its manifests are not tested. Install it, or micromamba; see $build/kubernetes.log"
 }
 
 unpack_programs() {
@@ -44,8 +61,9 @@ unpack_programs() {
     unpack sshd openssh-server libwrap0 sudo $wtmpdb || echo "sshd cannot be had: --ssh is not tested"
 
     PATH=$PATH:$build/duckdb/bin
-    command -v duckdb >/dev/null ||
-        micromamba create -y -r "$build/conda" -p "$build/duckdb" --override-channels -c conda-forge duckdb-cli \
-            >"$build/duckdb.log" 2>&1 ||
+    command -v duckdb >/dev/null || unpack_conda duckdb duckdb-cli ||
         echo "DuckDB cannot be had: the recipes with it are not tested. Install it, or micromamba; see $build/duckdb.log"
+
+    unpack_conda glibc-2.34 sysroot_linux-64=2.34 libgcc-ng=11 ||
+        echo "glibc 2.34 cannot be had: the archive is not tested with it. Install micromamba; see $build/glibc-2.34.log"
 }
