@@ -6,6 +6,7 @@
 #include "cluster/base/identity.h"
 #include "cluster/base/placement/placement.h"
 #include "cluster/ctl/commands.h"
+#include "cluster/ctl/init_from_ssh.h"
 #include "cluster/ctl/join/init_ssh.h"
 #include "cluster/ctl/private_store.h"
 #include "cluster/setup/default_conf.h"
@@ -78,12 +79,9 @@ static void print_advice(const char *dir)
 static int init_by_ssh(struct ctl *ctl, const struct init_options *in, const struct cluster_init *o,
                        struct node_list *list)
 {
-    if (in->from)
-        return ctl_usage("init: --ssh cannot carry the data of --from: leave it out, and copy the "
-                         "files as init then says");
     if (in->embedded)
         return ctl_usage("init: --ssh and --embedded exclude each other");
-    int status = init_ssh(&in->deploy, o, list);
+    int status = o->fill ? init_from_ssh(ctl, &in->deploy, o, list, in->nodes) : init_ssh(&in->deploy, o, list);
     if (status != CTL_OK)
         return status;
     g_autofree char *dir = g_canonicalize_filename(o->dir, NULL);
@@ -117,6 +115,28 @@ static void print_next_steps(const struct cluster_init *o)
         printf("Or repeat this command with --ssh, which copies and starts everything.\n");
     if (!o->embedded)
         print_advice(dir);
+}
+
+static int init_files(const struct cluster_init *o)
+{
+    struct errmsg msg = {""};
+    int err = cluster_init(o, &msg);
+    if (err < 0)
+        return ctl_error("init: %s", msg.text[0] ? msg.text : err_text(err));
+    print_next_steps(o);
+    return CTL_OK;
+}
+
+static void print_store_advice(const struct cluster_init *o, const char *store)
+{
+    g_autofree char *dir = g_canonicalize_filename(o->dir, NULL);
+    printf("Each node has the files of %s. That store is unchanged and receives no later "
+           "writes: remove it once the cluster is running.\n",
+           store);
+    if (MAX(o->local, o->n_nodes) > 1)
+        printf("Then spread data and load, with at most three copies: "
+ "raftfsctl -c %s/admin.conf balance auto\n",
+               dir);
 }
 
 static int check_nodes(const struct init_options *in, bool given)
@@ -235,25 +255,18 @@ static int run_init(struct ctl *ctl, const struct init_options *in, struct node_
     o.groups = in->groups >= 0 ? (unsigned)in->groups
                                : cluster_init_groups(MAX(o.local, o.n_nodes), o.shards);
     o.balance_auto = in->groups < 0;
-    if (in->deploy.ssh)
-        return init_by_ssh(ctl, in, &o, list);
     struct private_store *CLEANUP(private_store_close) store = NULL;
     if (in->from && (in->groups >= 0 || in->shards != SHARDS_DEFAULT))
         return ctl_usage("init: with --from, the shards and groups are those of the store; add "
-                         "groups later with raftfsctl group create");
+                         "groups later with raftfsctl balance auto");
     if (in->from && private_store_open(in->from, &store, &msg) < 0)
         return ctl_error("init: --from: %s", msg.text);
     if (store)
         private_store_fill(store, &o);
-    int err = cluster_init(&o, &msg);
-    if (err < 0)
-        return ctl_error("init: %s", msg.text[0] ? msg.text : err_text(err));
-    print_next_steps(&o);
-    if (store)
-        printf("Each node has the files of %s. That store is unchanged and receives no later "
-               "writes: remove it once the cluster is running.\n",
-               in->from);
-    return CTL_OK;
+    const int status = in->deploy.ssh ? init_by_ssh(ctl, in, &o, list) : init_files(&o);
+    if (status == CTL_OK && store)
+        print_store_advice(&o, in->from);
+    return status;
 }
 
 int cmd_init(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)
@@ -263,10 +276,8 @@ int cmd_init(struct ctl *ctl, const struct ctl_command *self, int argc, char **a
         {"node", 'n', 0, G_OPTION_ARG_STRING_ARRAY, &o.nodes,
          "A node and its address; with directories, a node for each disk",
          "nID=HOST:PORT[,DIR...]"},
-        {"ssh", 0, 0, G_OPTION_ARG_STRING, &o.deploy.ssh,
-         "Set up and start all machines by ssh; the value is optional", "USER@"},
-        {"mount", 0, 0, G_OPTION_ARG_FILENAME, &o.deploy.mount,
-         "With --ssh: mount the cluster there on each machine", "DIR"},
+        DEPLOY_OPTION_ENTRIES(&o.deploy,
+         "Set up and start all machines by ssh; the value is optional", "USER@"),
         {"nodes", 0, 0, G_OPTION_ARG_INT, &o.local,
          "Instead of --node: N nodes on 127.0.0.1, for a trial", "N"},
         {"port", 0, 0, G_OPTION_ARG_INT, &o.port,

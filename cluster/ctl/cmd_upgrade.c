@@ -5,6 +5,9 @@
 #include "cluster/base/level.h"
 #include "cluster/ctl/commands.h"
 #include "cluster/ctl/ctl_survey.h"
+#include "cluster/ctl/join/deploy.h"
+#include "cluster/ctl/roll/claim.h"
+#include "cluster/ctl/roll/roll.h"
 #include "cluster/survey/records.h"
 
 #define POLL_US 200000
@@ -83,11 +86,18 @@ static int hold(struct upgrade *u, struct errmsg *msg)
                           "too late: the feature level has just risen from %u to %u, and is held "
                           "there; end that with: raftfsctl upgrade finish",
                           before, now);
-    if (now == LEVEL_NEWEST)
-        (void)ctl_error("warning: the cluster is at this version's feature level already, so the "
-                        "hold only matters for the next upgrade");
     warn_of_nodes_that_ignore_holds(u);
     return 0;
+}
+
+int cmd_upgrade_hold(const struct ctl *ctl, struct client *c, struct errmsg *msg)
+{
+    struct upgrade u = {.client = c, .survey_ms = ctl_survey_ms(ctl)};
+    look(&u);
+    u.deadline_ns = clock_deadline(ctl->timeout_s * UINT64_C(1000));
+    const int err = hold(&u, msg);
+    survey_finish(&u.survey);
+    return err;
 }
 
 /* --- finish ----------------------------------------------------------------------------------- */
@@ -102,6 +112,14 @@ static bool has_risen(const struct upgrade *u)
     return u->level.level > 0;
 }
 
+static int remove_claim(struct upgrade *u, struct errmsg *msg)
+{
+    const int err = claim_remove_abandoned(u->client, msg);
+    if (claim_find(&u->survey.records).owner) /* the report must not show it once it is gone */
+        (void)look_again(u);
+    return err;
+}
+
 static int finish(struct upgrade *u, struct errmsg *msg)
 {
     const bool was_held = u->level.held;
@@ -111,7 +129,7 @@ static int finish(struct upgrade *u, struct errmsg *msg)
     for (bool has_time = true; has_time && !has_risen(u) && u->level.n_older == 0;)
         has_time = look_again(u);
     if (has_risen(u))
-        return 0;
+        return u->level.level >= LEVEL_6 ? remove_claim(u, msg) : 0;
     return errmsg_set(msg, -ERR_TIMEOUT,
                       "%sthe level rises by itself once all nodes and mounts run the new version%s",
                       was_held ? "the hold has ended, and " : "",
@@ -149,23 +167,52 @@ static void print_text(const struct upgrade *u)
         &(struct health_view){.level = &u->level, .older_mounts = &u->survey.older_mounts}, mounts);
     for (guint i = 0; i < mounts->len; i++)
         printf("%s\n", g_array_index(mounts, struct finding, i).text);
+    const struct claim claim = claim_find(&u->survey.records);
+    if (claim.owner)
+        printf("A roll to %s is unfinished; if it has stopped, repeat `raftfsctl upgrade roll` "
+               "with the same options\n",
+               claim.builds);
     if (u->level.held)
         printf("Programs can go back to a version of this level until: raftfsctl upgrade finish\n");
 }
 
+static int roll(struct ctl *ctl, const struct roll_options *o, bool as_json)
+{
+    const char *ssh = o->user;
+    if (!ssh || (ssh[0] && (ssh[0] == '@' || !g_str_has_suffix(ssh, "@"))))
+        return ctl_usage(
+            "upgrade roll: expected --ssh or --ssh=USER@; the hosts are those of the nodes");
+    if (as_json)
+        return ctl_usage("upgrade roll: it has no --json");
+    return roll_cluster(ctl, o);
+}
+
 int cmd_upgrade(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)
 {
-    gboolean as_json = FALSE;
+    gboolean as_json = FALSE, break_locks = FALSE;
+    g_autofree char *ssh = NULL;
+    g_auto(GStrv) install = NULL;
     const GOptionEntry entries[] = {
         {"json", 'j', 0, G_OPTION_ARG_NONE, &as_json, "Print one JSON object", NULL},
+        {"ssh", 0, 0, G_OPTION_ARG_FILENAME, &ssh,
+         "roll: log in to the nodes' machines; the value is optional", "USER@"},
+        {"install", 0, 0, G_OPTION_ARG_FILENAME_ARRAY, &install,
+         "roll: install this archive (default: this machine's), even over meson's", "ARCHIVE"},
+        {"break-guest-locks", 0, 0, G_OPTION_ARG_NONE, &break_locks,
+         "roll: restart a node even if its guests then lose locks", NULL},
         {NULL},
     };
+    deploy_options_prepare(argc, argv);
     if (!ctl_parse(ctl, self, entries, &argc, &argv, 0, 1))
         return CTL_USAGE;
+    if (argc > 1 && g_str_equal(argv[1], "roll"))
+        return roll(ctl, &(struct roll_options){ssh, install, break_locks}, as_json);
+    if (ssh || install || break_locks)
+        return ctl_usage("upgrade: these options are for upgrade roll");
     const bool holds = argc > 1 && g_str_equal(argv[1], "hold");
     const bool finishes = argc > 1 && g_str_equal(argv[1], "finish");
     if (argc > 1 && !holds && !finishes)
-        return ctl_usage("upgrade: expected hold, finish or nothing, not \"%s\"", argv[1]);
+        return ctl_usage("upgrade: expected roll, hold, finish or nothing, not \"%s\"", argv[1]);
     struct client *CLEANUP(client_destroy) client = ctl_connect(ctl, true);
     if (!client)
         return CTL_FAILED;
@@ -180,6 +227,9 @@ int cmd_upgrade(struct ctl *ctl, const struct ctl_command *self, int argc, char 
         err = errmsg_set(&msg, -ERR_UNREACHABLE, "no node answers; see raftfsctl health");
     else if (holds || finishes)
         err = holds ? hold(&u, &msg) : finish(&u, &msg);
+    if (holds && err == 0 && u.level.level == LEVEL_NEWEST)
+        (void)ctl_error("warning: the cluster is at this version's feature level already, so the "
+                        "hold only matters for the next upgrade");
     if (as_json)
         print_json(&u.level);
     else if (err == 0 || finishes)

@@ -16,3 +16,5 @@ ctl_run_fn cmd_check, cmd_scrub, cmd_dump, cmd_rescue;
 
 /* `health --wait`, as the last step of another command: CTL_OK or CTL_FAILED. limit_s 0: its default. */
 int cmd_health_wait(struct ctl *ctl, unsigned limit_s);
+/* `upgrade hold` as a step of another command. It prints only warnings. */
+NODISCARD int cmd_upgrade_hold(const struct ctl *ctl, struct client *c, struct errmsg *msg);

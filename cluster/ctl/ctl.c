@@ -10,6 +10,7 @@
 #include "cluster/base/text/nearest.h"
 #include "cluster/base/net.h"
 #include "cluster/client/conf.h"
+#include "cluster/ctl/store_hint.h"
 #include "cluster/setup/default_conf.h"
 
 #define NAMES_MAX 32
@@ -102,6 +103,8 @@ bool ctl_parse_common(struct ctl *ctl, const struct ctl_command *self, GOptionCo
          "Give up after this time (10 for most commands)", "SECONDS"},
         {NULL},
     };
+    if (!self)
+        store_hint_set_command(*argv);
     if (entries)
         g_option_context_add_main_entries(context, entries, NULL);
     g_option_context_add_main_entries(context, common, NULL);
@@ -113,6 +116,14 @@ bool ctl_parse_common(struct ctl *ctl, const struct ctl_command *self, GOptionCo
         ctl->conf = g_steal_pointer(&conf);
     }
     return timeout_value(ctl, timeout_s) == CTL_OK;
+}
+
+/* An optional value must follow its option without a blank. */
+static const char *option_hint(const char *word)
+{
+    if (g_str_has_suffix(word, ".tar.gz"))
+        return " (write --install=ARCHIVE)";
+    return g_str_has_suffix(word, "@") ? " (write --ssh=USER@)" : "";
 }
 
 bool ctl_parse(struct ctl *ctl, const struct ctl_command *self, const GOptionEntry *entries,
@@ -136,8 +147,8 @@ bool ctl_parse(struct ctl *ctl, const struct ctl_command *self, const GOptionEnt
                          self->name, self->arguments),
                false;
     if (*argc - 1 > hi)
-        return ctl_usage("%s: unexpected argument \"%s\"; see raftfsctl %s --help", self->name,
-                         (*argv)[hi + 1], self->name),
+        return ctl_usage("%s: unexpected argument \"%s\"%s; see raftfsctl %s --help", self->name,
+                         (*argv)[hi + 1], option_hint((*argv)[hi + 1]), self->name),
                false;
     return true;
 }
@@ -151,6 +162,8 @@ bool ctl_has_conf(const struct ctl *ctl)
             "which cluster? Give its configuration: raftfsctl -c DIR/admin.conf ... (%s)",
             ctl->needs_explicit_conf ? "this command writes data, so it has no default"
                                      : CLUSTER_DIR " has none that you may read");
+    if (!ctl->conf && !ctl->needs_explicit_conf)
+        store_hint_command();
     return ctl->conf != NULL;
 }
 
@@ -179,6 +192,7 @@ struct client *ctl_connect(struct ctl *ctl, bool probe)
     struct errmsg warning;
     if (client_conf_warning(ctl->conf, &warning))
         (void)ctl_error("warning: %s", warning.text);
+    store_hint_unmounted(ctl->conf);
     struct guest_rights rights;
     if (client_guest(c, &rights)) {
         (void)ctl_error("%s is a guest's configuration: it can only be used to mount %s", ctl->conf,

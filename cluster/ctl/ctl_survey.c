@@ -2,6 +2,7 @@
 #include "cluster/ctl/ctl_survey.h"
 
 #include "cluster/base/clock.h"
+#include "cluster/survey/health/unready.h"
 
 /* Waits for each node that long at most: people look when something is wrong. */
 #define TIMEOUT_S 5
@@ -33,6 +34,17 @@ void ctl_survey_end(struct survey *s)
     struct client *c = s->client;
     survey_finish(s);
     client_destroy(c);
+}
+
+bool ctl_survey_gains(const struct survey *s, GArray *trends)
+{
+    g_autoptr(GArray) all = unready_find(&s->groups);
+    bool gains = false;
+    for (guint i = 0; i < all->len; i++) {
+        const struct unready *u = &g_array_index(all, struct unready, i);
+        gains |= u->needed && unready_gains(u, trends, clock_mono_ns() / 1000000000);
+    }
+    return gains;
 }
 
 static bool explains_a_wait(const struct finding *f, const GArray *findings)

@@ -13,6 +13,9 @@ void ctl_survey_end(struct survey *s);
 /* How long a survey waits for each node. */
 unsigned ctl_survey_ms(const struct ctl *ctl);
 
+/* Does a replica that is needed catch up? `trends` is from unready_trends_new, and remembers earlier surveys. */
+bool ctl_survey_gains(const struct survey *s, GArray *trends);
+
 /* The progress of a command that waits for redundancy. Begins zeroed. */
 struct wait_report {
     uint64_t next_ns; /* nothing is printed before */

@@ -5,6 +5,7 @@
 #include "cluster/base/clock.h"
 #include "cluster/base/net/tls.h"
 #include "cluster/ctl/ctl_survey.h"
+#include "cluster/ctl/roll/claim.h"
 #include "cluster/survey/session_list.h"
 #include "cluster/survey/health/unready.h"
 
@@ -132,17 +133,6 @@ static void judge(struct drain *d, const struct survey *s)
             d->silent = s->seen[i].answer->error ? s->seen[i].answer->msg : (struct errmsg){""};
 }
 
-static bool some_replica_gains(struct drain *d, const struct survey *s)
-{
-    g_autoptr(GArray) all = unready_find(&s->groups);
-    bool gains = false;
-    for (guint i = 0; i < all->len; i++) {
-        const struct unready *u = &g_array_index(all, struct unready, i);
-        gains |= u->needed && unready_gains(u, d->trends, clock_mono_ns() / 1000000000);
-    }
-    return gains;
-}
-
 static void look(struct drain *d)
 {
     struct survey s;
@@ -152,7 +142,7 @@ static void look(struct drain *d)
         g_autoptr(GArray) findings = findings_new();
         survey_judge(&s, findings);
         wait_report_show(&d->report, findings, stdout);
-        if (!d->ctl->timeout_given && some_replica_gains(d, &s))
+        if (!d->ctl->timeout_given && ctl_survey_gains(&s, d->trends))
             set_deadline(d);
     }
     survey_finish(&s);
@@ -199,15 +189,32 @@ static int mark(struct drain *d)
     }
 }
 
-/* Returns how many guests the node still serves after some seconds. */
-static unsigned await_guests(const struct drain *d)
+bool drain_is_down(struct client *c, uint32_t node)
 {
-    uint64_t until_ns = MIN(d->deadline_ns, clock_mono_ns() + GUESTS_LEAVE_NS);
-    unsigned guests;
-    while ((guests = session_list_guests(d->client, d->node, ASK_MS)) > 0 &&
-           clock_mono_ns() < until_ns)
-        g_usleep(RETRY_US);
-    return guests;
+    struct survey s;
+    bool down = false;
+    survey_take(c, ASK_MS, &s);
+    for (guint i = 0; i < s.groups.all->len; i++) {
+        const struct group_view *g = &g_array_index(s.groups.all, struct group_view, i);
+        struct replica_view all[NODES_MAX];
+        const unsigned n = g->gid == 0 && g->leader ? redundancy_members(&s.groups, g, all) : 0;
+        for (unsigned k = 0; k < n; k++)
+            down |= all[k].is.node == node && !all[k].answers && all[k].is.state == REPLICA_DOWN;
+    }
+    survey_finish(&s);
+    return down;
+}
+
+/* Returns how many guests the node still serves at that time, or an error if it runs but does not say. */
+static int await_guests(const struct drain *d, uint64_t until_ns)
+{
+    for (;; g_usleep(RETRY_US)) {
+        const int guests = session_list_guests(d->client, d->node, ASK_MS);
+        if (guests == 0 || (guests < 0 && drain_is_down(d->client, d->node)))
+            return 0;
+        if (clock_mono_ns() >= until_ns)
+            return guests;
+    }
 }
 
 int drain_node(const struct ctl *ctl, struct client *c, uint32_t node, bool force)
@@ -220,21 +227,52 @@ int drain_node(const struct ctl *ctl, struct client *c, uint32_t node, bool forc
     int status = tls && tls_ctx_self(tls)->role != ROLE_ADMIN ? CTL_OK : await_others(&d);
     if (status == CTL_OK)
         status = mark(&d);
+    struct errmsg msg = {""};
+    if (status == CTL_OK && claim_revoke(c, node, &msg) < 0)
+        status = ctl_error("node drain n%u: it is drained, but must not be stopped: %s", node, msg.text);
     if (status == CTL_OK)
         status = await_others(&d);
     if (status != CTL_OK)
         return status;
-    unsigned guests = d.silent.text[0] ? 0 : await_guests(&d);
+    uint64_t until_ns = MIN(d.deadline_ns, clock_mono_ns() + GUESTS_LEAVE_NS);
+    int guests = d.silent.text[0] ? 0 : await_guests(&d, until_ns);
     if (d.silent.text[0])
         printf("n%u is drained. It does not answer: %s.\n", node, d.silent.text);
     else if (d.outlook != OUTLOOK_SAFE)
         printf("n%u is drained and leads nothing, but %s.\n", node, d.why.text);
     else
         printf("n%u is drained: it leads nothing and can be stopped. It keeps its data.\n", node);
-    if (guests)
-        printf("It still serves %u guest mount%s (raftfsctl session list), whose open files may "
+    if (guests < 0)
+        printf("It does not say whether it still serves guest mounts (raftfsctl session list).\n");
+    if (guests > 0)
+        printf("It still serves %d guest mount%s (raftfsctl session list), whose open files may "
                "fail with EIO when it stops.\n",
                guests, guests == 1 ? "" : "s");
     printf("Once it runs again: raftfsctl node resume n%u\n", node);
     return CTL_OK;
+}
+
+int drain_for_roll(const struct ctl *ctl, struct client *c, uint32_t node, struct errmsg *msg)
+{
+    g_autoptr(GArray) trends = unready_trends_new();
+    const struct ctl patient = {.timeout_s = ctl->timeout_s};
+    struct drain d = {.ctl = &patient, .client = c, .node = node, .trends = trends};
+    set_deadline(&d);
+    if (await_others(&d) != CTL_OK || mark(&d) != CTL_OK || await_others(&d) != CTL_OK)
+        return errmsg_set(msg, -ERR_BUSY, "n%u cannot be stopped now; see above", node);
+    set_deadline(&d);
+    if (await_guests(&d, 0) != 0) {
+        printf("waiting for the guest mounts of n%u to leave\n", node);
+        const int guests = await_guests(&d, d.deadline_ns);
+        if (guests != 0)
+            return errmsg_set(msg, -ERR_BUSY,
+                              "n%u %s guest mounts (raftfsctl session list), whose open files "
+                              "could fail: unmount them, or restart raftfsd@n%u yourself",
+                              node, guests > 0 ? "still serves" : "does not answer, and may serve",
+                              node);
+    }
+    set_deadline(&d);
+    if (await_others(&d) != CTL_OK) /* Another node may have failed meanwhile. */
+        return errmsg_set(msg, -ERR_BUSY, "n%u cannot be stopped now; see above", node);
+    return 0;
 }

@@ -14,3 +14,8 @@
 
 /* force: does not wait for other replicas. Prints progress and errors; returns the exit status. */
 int drain_node(const struct ctl *ctl, struct client *c, uint32_t node, bool force);
+/* The same for the node that a roll has claimed (roll/claim.h). The timeout counts only while no replica gains.
+ * -ERR_BUSY: it must not be stopped, also because of guests that stay; it may be drained even so. */
+NODISCARD int drain_for_roll(const struct ctl *ctl, struct client *c, uint32_t node, struct errmsg *msg);
+/* A node that only this machine cannot reach may still serve guests, so the leader of group 0 must agree. Blocks. */
+bool drain_is_down(struct client *c, uint32_t node);

@@ -173,8 +173,11 @@ static const struct ctl_command commands[] = {
      "exist. Without --give-up the command only reports what the node has.\n"
      "See raftfsctl-rescue(8).",
      cmd_rescue},
-    {"upgrade", "[hold|finish]", "keep a way back to the old version, or end that",
+    {"upgrade", "[VERB]", "upgrade the nodes, and keep a way back or end that",
      "Without a verb, shows the feature level and what keeps it from rising.\n"
+     "upgrade roll --ssh[=USER@] [--install=ARCHIVE]\n"
+     "                  install an archive on all nodes' machines, and restart one node at a time;\n"
+     "                  run it again after an interruption\n"
      "upgrade hold      keep the level; best before the first node is upgraded\n"
      "upgrade finish    let it rise, and wait for that; the default --timeout is 60",
      cmd_upgrade},
@@ -205,6 +208,19 @@ static void choose_default_conf(struct ctl *ctl, const char *command)
         ctl->conf = default_conf(ROLE_CLIENT);
 }
 
+/* Commands of other systems. */
+static const struct {
+    const char *name, *advice;
+} foreign[] = {
+    {"format", "`raftfsctl init` makes a cluster"},
+    {"fsck", "`raftfsctl scrub` and `raftfsctl check` verify the data"},
+    {"member", "use `raftfsctl node`"},
+    {"mount", "use `raftfs CONF DIR`, or `raftfsctl cert add NAME --ssh --mount DIR`"},
+    {"peer", "use `raftfsctl node`"},
+    {"quota", "setfattr sets one; see \"Set a quota\" in raftfs-tasks(7)"},
+    {"volume", "a cluster has one filesystem, so make a directory in it"},
+};
+
 static int dispatch(struct ctl *ctl, int argc, char **argv)
 {
     const char *names[ARRAY_LEN(commands) + 1] = {NULL};
@@ -213,6 +229,9 @@ static int dispatch(struct ctl *ctl, int argc, char **argv)
             return commands[i].run(ctl, &commands[i], argc, argv);
         names[i] = commands[i].name;
     }
+    for (size_t i = 0; i < ARRAY_LEN(foreign); i++)
+        if (strcmp(argv[0], foreign[i].name) == 0)
+            return ctl_usage("unknown command \"%s\": %s", argv[0], foreign[i].advice);
     const char *near = nearest_name(argv[0], names);
     if (near)
         return ctl_usage("unknown command \"%s\": did you mean %s? See raftfsctl --help", argv[0],

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <string.h>
 #include <sys/file.h>
 #include <unistd.h>
@@ -31,6 +32,7 @@ struct private_store {
     unsigned n;
     const struct replica *newest;
     struct cluster_init_fill fill;
+    char *origin;
 };
 
 /* --- which replica has everything ------------------------------------------------------------- */
@@ -153,6 +155,7 @@ void private_store_close(struct private_store *s)
     }
     if (s->fd >= 0)
         close(s->fd);
+    g_free(s->origin);
     g_free(s);
 }
 
@@ -189,9 +192,21 @@ static int put_data(void *arg, const struct cluster_init_node *nodes, unsigned n
     return err;
 }
 
+/* Another store, or any write to this one, gives another text. */
+static char *describe_origin(const struct replica *r)
+{
+    GString *text = g_string_new(NULL);
+    g_string_printf(text, "store %016" PRIx64 "\n", r->id.cluster);
+    for (const struct log_end *e = r->ends; e < r->ends + r->n_ends; e++)
+        g_string_append_printf(text, "group %" PRIu32 " term %" PRIu64 " index %" PRIu64 "\n",
+                               e->gid, e->term, e->index);
+    return g_string_free(text, FALSE);
+}
+
 void private_store_fill(struct private_store *s, struct cluster_init *o)
 {
-    s->fill = (struct cluster_init_fill){incarnation_of, put_data, rescue_undo, s};
+    s->origin = describe_origin(s->newest);
+    s->fill = (struct cluster_init_fill){incarnation_of, put_data, rescue_undo, s, s->origin};
     o->shards = (unsigned)s->shards;
     o->groups = 0;
     o->fill = &s->fill;

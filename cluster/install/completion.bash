@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# bash completion of raftfs, raftfsd and raftfsctl. Commands and options come from their --help, so
+# bash completion of raftfs, raftfs-run, raftfsd and raftfsctl. Commands and options come from their --help, so
 # this file need not follow them.
 # shellcheck disable=SC2207 # words without blanks
 
@@ -26,11 +26,21 @@ _raftfsctl_values() { # SETTING
     raftfsctl set --help 2>/dev/null | awk -v key="$1" '$1 == "set" && $2 == key { print $3 "|default" }' | _raftfs_literals
 }
 
+# --timeout would not limit a slow name server.
+_raftfsctl_nodes() { # CONF, or nothing for the default
+    timeout --foreground -s KILL 2 raftfsctl ${1:+-c "${1/#\~\//$HOME/}"} node list </dev/null 2>/dev/null |
+        sed -n 's/^\(n[0-9]\+\) .*/\1/p'
+}
+
 _raftfsctl() {
-    local i words=() all=''
+    local i words=() all='' conf=''
     for ((i = 1; i < COMP_CWORD; i++)); do
         case ${COMP_WORDS[i]} in
-        -c | --conf | --timeout) [[ ${COMP_WORDS[i + 1]} == = ]] || ((i++)) ;;
+        -c | --conf)
+            [[ ${COMP_WORDS[++i]} != = ]] || ((i++))
+            conf=${COMP_WORDS[i]}
+            ;;
+        -g | --group | --timeout) [[ ${COMP_WORDS[i + 1]} == = ]] || ((i++)) ;;
         =) ((i++)) ;; # bash splits --conf=FILE into three words
         -*) ;;
         *) words+=("${COMP_WORDS[i]}") ;;
@@ -42,6 +52,11 @@ _raftfsctl() {
     *:0: | *:1:help) all=$(_raftfsctl_commands) ;;
     *:1:*) all=$(_raftfsctl_verbs "${words[0]}") ;;
     *:2:set) all=$(_raftfsctl_values "${words[1]}") ;;
+    *:node | *:leader)
+        case ${words[1]}:${#words[@]} in
+        remove:* | address:2 | drain:2 | move:2 | promote:2 | replace:2 | resume:2) all=$(_raftfsctl_nodes "$conf") ;;
+        esac
+        ;;
     esac
     COMPREPLY=($(compgen -W "$all" -- "$cur"))
 }
@@ -77,4 +92,4 @@ _raftfs() {
 }
 
 # Without an answer of ours, names of files.
-complete -o default -F _raftfs raftfs raftfsd raftfsctl
+complete -o default -F _raftfs raftfs raftfs-run raftfsd raftfsctl

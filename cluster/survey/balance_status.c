@@ -135,7 +135,7 @@ static void append_phase(const struct balance_status *s, GString *out)
 {
     switch (s->phase) {
     case BALANCE_NO_GROUPS:
-        g_string_append(out, "nothing moves while group 0 owns shards");
+        g_string_append(out, "balancing begins when group 0 has handed over its shards");
         break;
     case BALANCE_AWAITS_CALM:
         g_string_append(out, "waiting for half a minute without changes of nodes or leader");

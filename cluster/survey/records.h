@@ -4,6 +4,9 @@
 
 #include "cluster/client/client.h"
 
+/* Exists while `upgrade roll` is unfinished (cluster/ctl/roll/claim.h). */
+#define ROLL_RECORD "upgrade/roll"
+
 /* All records, as this node has applied them; *ret lives in the arena. A node that is older than
  * LEVEL_6 refuses. Errors come with a message. */
 NODISCARD int record_list_ask(struct client *c, uint32_t node, unsigned timeout_ms, struct arena *a,

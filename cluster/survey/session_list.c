@@ -104,15 +104,17 @@ static void ask_mounts(struct client *c, unsigned timeout_ms, struct session_lis
         s->mounts[i] = g_array_index(found, struct mount_seen, i);
 }
 
-unsigned session_list_guests(struct client *c, uint32_t node, unsigned timeout_ms)
+int session_list_guests(struct client *c, uint32_t node, unsigned timeout_ms)
 {
     struct arena a CLEANUP(arena_finish) = {0};
     struct msg_mount_list_reply reply = {0};
-    unsigned guests = 0;
-    if (CLIENT_QUERY(c, node, timeout_ms, mount_list, &(struct msg_mount_list){0}, mount_list_reply,
-                     &a, &reply, NULL) == 0)
-        for (uint32_t i = 0; i < reply.n_all; i++)
-            guests += reply.all[i].directory.n > 0;
+    int guests = 0;
+    const int err = CLIENT_QUERY(c, node, timeout_ms, mount_list, &(struct msg_mount_list){0},
+                                 mount_list_reply, &a, &reply, NULL);
+    if (err < 0 && client_level(c) >= LEVEL_5) /* Older nodes do not know the request. */
+        return err;
+    for (uint32_t i = 0; i < reply.n_all; i++)
+        guests += reply.all[i].directory.n > 0;
     return guests;
 }
 

@@ -50,8 +50,8 @@ static inline UNUSED void session_list_finish_p(struct session_list *s)
 }
 const struct session_seen *session_list_find(const struct session_list *s,
                                              uint64_t id); /* or NULL */
-/* How many guests a node serves; 0 also if it does not say. */
-unsigned session_list_guests(struct client *c, uint32_t node, unsigned timeout_ms);
+/* How many guests a node serves; a negative error if it does not say. */
+NODISCARD int session_list_guests(struct client *c, uint32_t node, unsigned timeout_ms);
 
 void session_list_text(const struct session_list *s, GString *out);
 void session_list_json(const struct session_list *s, struct json *j);

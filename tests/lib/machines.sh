@@ -11,24 +11,7 @@
 # The exit status is the command's, or 77 if this kernel cannot make the machines. The command is not run then.
 set -eu
 lib=$(cd "$(dirname "$0")" && pwd)
-system_path=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
-PATH=$system_path
-umask 022
-
-skip() {
-    echo "skipped: $*"
-    exit 77
-}
-
-# Every step below changes mounts or the network, so none may run in the namespaces of the caller.
-need_new_namespaces() { # NAMESPACES, those of the caller
-    for kind in mnt net pid; do
-        callers=$(echo "$1" | grep "^$kind:") && [ "$callers" != "$(readlink "/proc/self/ns/$kind")" ] || {
-            echo "machines.sh: not in a new $kind namespace; nothing was run" >&2
-            exit 1
-        }
-    done
-}
+. "$lib/machine_parts.sh"
 
 install_programs() { # PREFIX
     install -D -t "$1/local/bin" "$build/fs/fuse/raftfs" "$lib"/stand-ins/*
@@ -49,45 +32,16 @@ install_programs() { # PREFIX
 
 # Makes this process's namespaces a machine. Prints the id of a process that stays in them.
 boot() { # K
-    root=$work/machines/$1 layers=$work/machines/$1.layers
-    mkdir "$root" "$layers" "$layers/usr" "$layers/usr.work" "$layers/etc" "$layers/etc.work"
-    mount -t tmpfs -o "mode=755,size=${RAFTFS_DISK:-50%}" tmpfs "$root"
-    cd "$root"
-    mkdir -p usr etc dev/shm proc sys run/work run/machines run/old mnt srv/raftfs root home/ann tmp var/tmp var/lib var/log
-    mkdir -p run/systemd/system # tells programs that systemctl works
-    chmod 1777 tmp var/tmp dev/shm
-    chmod 700 root srv/raftfs
-    chown 1000:1000 home/ann
-    for link in /bin /sbin /lib*; do [ ! -L "$link" ] || cp -P "$link" .; done
-    ln -s /run var/run
-    mount -t overlay -o "lowerdir=$work/machines/programs:/usr,upperdir=$layers/usr,workdir=$layers/usr.work" overlay usr
-    mount -t overlay -o "lowerdir=$work/machines/etc:/etc,upperdir=$layers/etc,workdir=$layers/etc.work" overlay etc
-    cp -a /dev/null /dev/zero /dev/full /dev/random /dev/urandom /dev/fuse /dev/fd /dev/stdin /dev/stdout /dev/stderr dev
-    chmod 666 dev/fuse
-    mount -t proc proc proc
-    mount --bind -o ro proc/sys proc/sys
-    mount -t sysfs -o ro sysfs sys
-    mount --bind -o ro "$work" run/work
+    make_disk "$work/machines" "$1"
+    cd "$work/machines/$1"
+    mkdir -m 700 srv/raftfs
+    mkdir -p run/machines run/systemd/system # the latter tells programs that systemctl works
     mount --bind -o ro "$work/machines/pids" run/machines
     readlink /proc/self/ns/mnt >run/machine
-    hostname "host$1"
-    ip link add eth0 type veth peer name "port$1" netns 1
-    printf '%s\n' "link set lo up" "address add 10.0.0.$1/24 dev eth0" "link set eth0 up" | ip -batch -
-    pivot_root . run/old
-    umount -l run/old
+    plug_in "$1" 1
+    enter_root "$work"
     sleep infinity >/dev/null 2>&1 &
     echo $!
-}
-
-# What replaces files of this machine's /etc.
-write_etc() { # DIR
-    mkdir "$1"
-    : >"$1/fstab"
-    echo "127.0.0.1 localhost" >"$1/hosts"
-    for k in $numbers; do echo "10.0.0.$k host$k n$k"; done >>"$1/hosts"
-    for file in passwd group; do awk -F : '$3 < 1000 || $3 == 65534' "/etc/$file" >"$1/$file"; done
-    echo 'ann:x:1000:1000::/home/ann:/bin/sh' >>"$1/passwd"
-    echo 'ann:x:1000:' >>"$1/group"
 }
 
 case $1 in
@@ -102,8 +56,8 @@ case $1 in
     shift 5
     mount -t tmpfs -o mode=755 tmpfs "$work/machines"
     mkdir "$work/machines/pids"
-    install_programs "$work/machines/programs"
-    write_etc "$work/machines/etc"
+    install_programs "$work/machines/usr"
+    write_etc "$work/machines/etc" "$numbers"
     ip link add switch up type bridge || skip "no bridges"
     for k in $numbers; do
         unshare --mount --net --uts sh "$0" --boot "$outer" "$work" "$k" >"$work/machines/pids/$k" ||

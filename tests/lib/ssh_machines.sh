@@ -9,8 +9,8 @@
 #   await_mount K DIR   waits for the stand-in's retries
 #   $three              the options of init for nodes on machines 1 to 3
 
-# shellcheck shell=sh disable=SC2154,SC2034 # sh/lib.sh sets variables, and tests use ours
-three='--node n1=10.0.0.1:7001 --node n2=10.0.0.2:7001 --node n3=10.0.0.3:7001'
+# shellcheck shell=sh disable=SC2154 # sh/lib.sh sets variables
+. "$top/tests/lib/sshd.sh"
 
 on() (k=$1 && shift && sh "$top/tests/lib/stand-ins/ssh" "n$k" "$@")
 sshd_listens() { on "$1" ss -Hltn sport = 22 | grep -q .; }
@@ -25,37 +25,21 @@ await_mount() { wait_for 90 on "$1" "test -d '$2/jobs'" || fail "$2 is not mount
 
 # Runs the whole test again on the first machine, which sees a copy of what it needs in /run/work.
 enter_machines() { # N
-    unpacked=$(dirname "$bin")/sshd work=$T/work
-    [ -x "$unpacked/usr/sbin/sshd" ] && [ -x /usr/bin/ssh ] || skip "no ssh, or no sshd in $unpacked, where run.sh unpacks it"
-    mkdir -p "$work/tests/sh" "$work/tests/lib" "$work/build/gcc/fs/fuse" "$work/keys" &&
+    work=$T/work
+    pack_ssh "$work"
+    mkdir -p "$work/tests/sh" "$work/tests/lib" "$work/build/gcc/fs/fuse" &&
         cp "$top/tests/sh/lib.sh" "$top/tests/sh/${0##*/}" "$work/tests/sh" &&
-        cp -r "$top/tests/lib/ssh_machines.sh" "$top/tests/lib/stand-ins" "$work/tests/lib" &&
-        ln -s /usr/local/bin/raftfs "$work/build/gcc/fs/fuse" &&
-        tar cf "$work/sshd.tar" -C "$unpacked" --exclude usr/share usr &&
-        ssh-keygen -q -t ed25519 -N '' -f "$work/keys/host" && ssh-keygen -q -t ed25519 -N '' -f "$work/keys/user" ||
-        fail "prepare the machines"
+        cp -r "$top/tests/lib/ssh_machines.sh" "$top/tests/lib/sshd.sh" "$top/tests/lib/stand-ins" "$work/tests/lib" &&
+        ln -s /usr/local/bin/raftfs "$work/build/gcc/fs/fuse" || fail "prepare the machines"
     sh "$top/tests/lib/machines.sh" "$bin" "$work" "$(seq "$1")" sh "/run/work/tests/sh/${0##*/}" </dev/null
     exit
-}
-
-install_ssh() { # K
-    on "$1" sh -e <<'END' || fail "install sshd on machine $1"
-tar xf /run/work/sshd.tar -C / --keep-directory-symlink
-rm /usr/local/bin/ssh /usr/local/bin/scp /usr/local/bin/sudo
-mkdir -p /run/sshd /etc/ssh
-grep -q ^sshd: /etc/passwd || echo 'sshd:x:1001:65534::/run/sshd:/bin/false' >>/etc/passwd
-printf '%s:*:20000::::::\n' root ann >/etc/shadow
-printf '%s required pam_permit.so\n' auth account session >/etc/pam.d/sudo
-printf '%s\n' "Defaults secure_path=\"$PATH\"" 'ann ALL=NOPASSWD: ALL' >/etc/sudoers
-cp /run/work/keys/user.pub /etc/ssh/authorized_keys
-printf '%s\n' 'HostKey /run/work/keys/host' 'AuthorizedKeysFile /etc/ssh/authorized_keys' >/etc/ssh/sshd_config
-printf '%s\n' 'IdentityFile /run/work/keys/user' 'BatchMode yes' 'KexAlgorithms curve25519-sha256' >/etc/ssh/ssh_config
-echo "* $(cat /run/work/keys/host.pub)" >/etc/ssh/ssh_known_hosts
-END
 }
 
 on_machines() {
     [ "$(readlink /proc/self/ns/mnt)" = "$(cat /run/machine 2>/dev/null)" ] || enter_machines "$1"
     PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
-    for machine in $(seq "$1"); do install_ssh "$machine" && sshd_start "$machine"; done
+    for machine in $(seq "$1"); do
+        on "$machine" rm /usr/local/bin/ssh /usr/local/bin/scp /usr/local/bin/sudo || fail "remove the stand-ins"
+        install_ssh "$machine" "$PATH" && sshd_start "$machine"
+    done
 }

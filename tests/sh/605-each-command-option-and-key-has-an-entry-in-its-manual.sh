@@ -22,10 +22,11 @@ expect_entries() { # FILE WHERE
     done <expected >>missing
 }
 
-say "options of the four programs"
+say "options of the programs"
 for page in raftfs.1 raftfs-run.1 raftfsd.8 raftfsctl.8; do
     "${page%.*}" --help | options | expect_entries "$man/$page" "$page"
 done
+sh "$top/cluster/archive/install.sh" --help | options | expect_entries "$man/raftfs-install.8" raftfs-install.8
 raftfs --help | sed -n 's/^  -o \([a-z_]*\)=.*/Cm \1/p' | expect_entries "$man/raftfs.1" raftfs.1
 
 # The entries of one command of raftfsctl, with those nested in them, and of its own page if it has one.

@@ -34,7 +34,6 @@ expect_fail raftfsctl bundle n2 --with-ca -- "for an administrator"
 expect_fail raftfsctl bundle ca -- "no node or client"
 mkdir "$dir/n3/groups"
 expect_fail raftfsctl bundle n3 -- "has data"
-expect_fail raftfsctl init /srv/raftfs --from /var/lib/raftfs --ssh $three -- "cannot carry"
 before=$(state)
 on 2 raftfsctl join --check <n2 || fail "join --check"
 same "$(state)" "$before" "the machine after --check"

@@ -4,11 +4,7 @@
 # Completion reads --help. It must offer exactly the verbs of the manual, all settings, and all mount options of the
 # manual and the parser.
 . "$(dirname "$0")/lib.sh"
-command -v bash >/dev/null || skip "no bash"
-offers() { # WORD..., as bash splits them
-    bash -c '. "$0"; compopt() { :; }; COMP_WORDS=("$@") COMP_CWORD=$(($# - 1)); _raftfs "$1"; printf "%s\n" "${COMPREPLY[@]}"' \
-        "$top/cluster/install/completion.bash" "$@" | sort -u | xargs
-}
+. "$top/tests/lib/completion.sh"
 # From entries such as ".It Cm node add Ar ..." and ".It Cm balance Op Cm auto | manual".
 documented_verbs() { # COMMAND
     grep -v ' Ta ' "$top/man/raftfsctl.8" | sed -n 's/ , \(Cm \)\{0,1\}/\n/g; s/^\.It Cm //p' |
@@ -29,6 +25,8 @@ done
 same "$(offers raftfsctl --conf = admin.conf set --timeout 5 jobs '')" "all default off" "values"
 same "$(offers raftfsctl -c '')" "" "in place of a file"
 same "$(offers raftfsctl upgrade --j)" --json "options"
+PATH=$bin/mr/local:$PATH
+same "$(offers raftfs-run --m)" --mount= "options of raftfs-run"
 
 offers raftfs -o '' | tr -d = | tr ' ' '\n' >offered
 {

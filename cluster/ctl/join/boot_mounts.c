@@ -226,7 +226,10 @@ int boot_mounts_start(const char *point, bool at_once, GString *report, struct e
         if (was_mounted || at_once || retries)
             g_string_append_printf(report, "%s is mounted%s\n", path,
                                    was_mounted || at_once ? "" : " as soon as the cluster serves");
-        if (!retries && !mount_line_has(line, "noauto"))
+        if (mount_line_has_retries(line) && !mount_line_is_retried(line))
+            g_string_append_printf(report, "%s is retried when a unit that its line names starts\n",
+                                   path);
+        else if (!retries && !mount_line_has(line, "noauto"))
             g_string_append_printf(report, "warning: %s is not retried at boot: %s\n", path,
                                    mount_line_is_retried(line) ? why.text
                                                                : "add _netdev,nofail to its line");

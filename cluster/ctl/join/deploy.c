@@ -2,16 +2,13 @@
 #include "cluster/ctl/join/deploy.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include "cluster/base/net/addr.h"
 #include "cluster/base/net/own_address.h"
 #include "cluster/ctl/ctl.h"
 #include "cluster/ctl/join/join.h"
-#include "cluster/ctl/join/subprocess.h"
+#include "cluster/ctl/join/remote_join.h"
 #include "cluster/setup/bundle_pack.h"
 #include "cluster/setup/machine.h"
-
-enum { STATUS_NO_COMMAND = 127, STATUS_SSH_FAILED = 255 };
 
 /* --- options ---------------------------------------------------------------------------------- */
 
@@ -19,20 +16,25 @@ void deploy_options_finish_p(struct deploy_options *o)
 {
     g_free(o->ssh);
     g_free(o->mount);
+    g_strfreev(o->install);
 }
 
 void deploy_options_prepare(int argc, char **argv)
 {
-    static char with_empty_value[] = "--ssh=";
+    static char empty_ssh[] = "--ssh=", empty_install[] = "--install=";
     for (int i = 1; i < argc && strcmp(argv[i], "--") != 0; i++)
         if (strcmp(argv[i], "--ssh") == 0)
-            argv[i] = with_empty_value;
+            argv[i] = empty_ssh;
+        else if (strcmp(argv[i], "--install") == 0)
+            argv[i] = empty_install;
 }
 
 bool deploy_options_check(const struct deploy_options *o, const char *command)
 {
     struct bundle *CLEANUP(bundle_destroy) trial = bundle_create("/");
     struct errmsg msg;
+    if (o->install && !o->ssh)
+        return ctl_usage("%s: --install needs --ssh", command), false;
     if (o->mount && !o->ssh)
         return ctl_usage("%s: --mount needs --ssh; without ssh, give it to `bundle`", command),
                false;
@@ -49,24 +51,30 @@ bool deploy_options_name_host(const struct deploy_options *o)
 /* --- plans ------------------------------------------------------------------------------------ */
 
 static struct deploy *create(const struct deploy_options *o, const char *dir, const char *host,
-                             const char *holder)
+                             const char *holder, bool is_here)
 {
-    struct deploy *d = g_new0(struct deploy, 1);
+    struct deploy *CLEANUP(deploy_destroy) d = g_new0(struct deploy, 1);
     struct errmsg msg;
     d->plan = bundle_create(dir);
     d->holder = holder;
-    d->destination = g_strconcat(o->ssh, deploy_options_name_host(o) ? "" : host, NULL);
-    if (o->mount && bundle_set_mount(d->plan, o->mount, holder, &msg) < 0) {
-        deploy_destroy(d);
+    d->is_here = is_here;
+    /* Nobody logs in here, so messages name no user. */
+    d->destination =
+        g_strconcat(is_here ? "" : o->ssh, deploy_options_name_host(o) ? "" : host, NULL);
+    int err = o->mount ? bundle_set_mount(d->plan, o->mount, holder, &msg) : 0;
+    if (err == 0 && !is_here)
+        err = remote_join_create(d->destination, o->install, &d->remote, &msg);
+    if (err < 0)
         return ctl_error("%s", msg.text), NULL;
-    }
-    return d;
+    if (is_here && o->install)
+        printf("%s: --install does not apply to this machine; see raftfs-install(8)\n", host);
+    return TAKE(d);
 }
 
 struct deploy *deploy_create_client(const struct deploy_options *o, const char *dir,
                                     const char *holder)
 {
-    return create(o, dir, holder, holder);
+    return create(o, dir, holder, holder, false);
 }
 
 struct deploy *deploy_create_nodes(const struct deploy_options *o, const char *dir,
@@ -78,15 +86,11 @@ struct deploy *deploy_create_nodes(const struct deploy_options *o, const char *d
         return ctl_error("node n%u: %s: expected HOST:PORT, e.g. 10.0.0.1:7001", nodes[0].id,
                          first),
                NULL;
-    struct deploy *d = create(o, dir, a.host, "client");
-    ASSERT(d);
-    struct bundle *plan = d->plan;
     const bool is_own = own_address(first);
-    d->is_here = is_own && !deploy_options_name_host(o);
-    if (d->is_here) { /* Nobody logs in, so messages name no user. */
-        g_free(d->destination);
-        d->destination = g_strdup(a.host);
-    }
+    struct deploy *d = create(o, dir, a.host, "client", is_own && !deploy_options_name_host(o));
+    if (!d)
+        return NULL;
+    struct bundle *plan = d->plan;
     for (struct cluster_init_node *node = nodes; node < nodes + n; node++) {
         if (!machine_is_same(node->address, first))
             continue;
@@ -105,6 +109,7 @@ void deploy_destroy(struct deploy *d)
 {
     if (!d)
         return;
+    remote_join_destroy(d->remote);
     bundle_destroy(d->plan);
     g_free(d->destination);
     g_free(d);
@@ -112,46 +117,13 @@ void deploy_destroy(struct deploy *d)
 
 /* --- running join ----------------------------------------------------------------------------- */
 
-/* A shell on the other machine reads the command, so it has no names or paths. */
-static int run_ssh(const char *destination, const struct bundle *b, enum join_mode mode,
-                   GString *report, struct errmsg *msg)
-{
-    const char *program = getenv("RAFTFS_SSH");
-    const bool needs_sudo = strchr(destination, '@') && !g_str_has_prefix(destination, "root@");
-    g_auto(GStrv) words = NULL;
-    if (!g_shell_parse_argv(program && program[0] ? program : "ssh", NULL, &words, NULL))
-        return errmsg_set(msg, -ERR_CONFIG, "RAFTFS_SSH: expected a command such as `ssh -p 2222`");
-    g_autoptr(GStrvBuilder) builder = g_strv_builder_new();
-    g_strv_builder_addv(builder, (const char **)words);
-    g_strv_builder_add_many(builder, "-T", "--", destination, NULL);
-    if (needs_sudo)
-        g_strv_builder_add_many(builder, "sudo", "-n", NULL);
-    g_strv_builder_add_many(builder, "raftfsctl", "join", mode == JOIN_CHECK ? "--check" : NULL,
-                            NULL);
-    g_auto(GStrv) argv = g_strv_builder_end(builder);
-    g_autofree char *text = bundle_encode(b);
-
-    const int status = subprocess_run((const char *const *)argv, text, report, msg);
-    if (status == STATUS_SSH_FAILED)
-        return errmsg_set(msg, -ERR_UNREACHABLE, "ssh cannot reach it, or cannot log in");
-    if (status == STATUS_NO_COMMAND || status == CTL_USAGE)
-        return errmsg_set(msg, -ERR_NOT_FOUND,
-                          "it has no `raftfsctl join`: install this version of raftfs there, and "
-                          "log in as root, or by --ssh=USER@ as a user who may sudo");
-    if (status > 0)
-        return errmsg_set(msg, -ERR_CONFIG, "it %s; see above",
-                          mode == JOIN_CHECK ? "cannot join" : "has not finished joining");
-    if (status == 0 && !strstr(report->str, mode == JOIN_CHECK ? JOIN_READY : JOIN_JOINED))
-        return errmsg_set(msg, -ERR_CONFIG, "ssh has not run raftfsctl there: try --ssh=USER@");
-    return status;
-}
-
 static int run_join(const struct deploy *d, const struct bundle *b, enum join_mode mode,
                     struct errmsg *msg)
 {
     g_autoptr(GString) report = g_string_new(NULL);
-    const int err = d->is_here ? join_machine(b, mode, report, msg)
-                               : run_ssh(d->destination, b, mode, report, msg);
+    const int err = d->is_here           ? join_machine(b, mode, report, msg)
+                    : mode == JOIN_CHECK ? remote_join_check(d->remote, b, report, msg)
+                                         : remote_join_start(d->remote, b, report, msg);
     for (char *p = report->str; *p; p++)
         if (g_ascii_iscntrl(*p) && *p != '\n')
             *p = '?';

@@ -7,6 +7,7 @@
 #include <sys/ioctl.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
+#include <sys/syscall.h> /* the archive's glibc lacks open_tree() and mount_setattr() */
 #include <sys/wait.h>
 #include <unistd.h>
 #include <linux/fs.h>
@@ -32,9 +33,9 @@ static bool is_covered(const char *path)
 static int open_below_mounts(const char *path)
 {
     g_autofree char *parent = g_path_get_dirname(path), *name = g_path_get_basename(path);
-    int CLOSED_AT_END dir = is_covered(path)
-                                ? open_tree(AT_FDCWD, parent, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC)
-                                : open(parent, O_PATH | O_CLOEXEC);
+    int CLOSED_AT_END dir = is_covered(path) ? (int)syscall(SYS_open_tree, AT_FDCWD, parent,
+                                                            OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC)
+                                             : open(parent, O_PATH | O_CLOEXEC);
     const int fd = dir < 0 ? -1 : openat(dir, name, O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     return fd < 0 ? -errno : fd;
 }
@@ -83,7 +84,8 @@ int mount_point_add_flags(pid_t process, const char *path, uint64_t flags, struc
     if (child == 0) {
         const bool entered =
             process == getppid() || setns(open(namespace, O_RDONLY | O_CLOEXEC), CLONE_NEWNS) == 0;
-        if (!entered || mount_setattr(AT_FDCWD, path, AT_NO_AUTOMOUNT, &attr, sizeof(attr)) < 0)
+        if (!entered ||
+            syscall(SYS_mount_setattr, AT_FDCWD, path, AT_NO_AUTOMOUNT, &attr, sizeof(attr)) < 0)
             _exit(errno);
         _exit(0);
     }

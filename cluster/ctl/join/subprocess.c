@@ -10,42 +10,82 @@
 #include "cluster/base/fd.h"
 
 #define OUTPUT_MAX KIB(64)
+#define POLL_US    10000
+
+struct error_filter {
+    int fd;         /* the program's standard error; negative if that is ours */
+    uint64_t shown; /* bytes of it */
+    const char *hold_from;
+};
+
+static void append_file(int fd, uint64_t offset, GString *to)
+{
+    g_autofree char *text = g_malloc(OUTPUT_MAX);
+    const int64_t n = fd_read_all_at(fd, text, OUTPUT_MAX, offset);
+    g_string_append_len(to, text, MAX(n, 0));
+}
+
+static void show_new_lines(struct error_filter *f)
+{
+    g_autoptr(GString) text = g_string_new(NULL);
+    append_file(f->fd, f->shown, text);
+    const char *held = strstr(text->str, f->hold_from);
+    const char *last = memrchr(text->str, '\n', held ? (size_t)(held - text->str) : text->len);
+    if (last)
+        f->shown += fwrite(text->str, 1, (size_t)(last + 1 - text->str), stderr);
+}
 
 /* Returns the status, or a negative errno. */
-static int spawn_and_wait(const char *const *argv, int in, int out)
+static int spawn_and_wait(const char *const *argv, int in, int out, struct error_filter *errors)
 {
     posix_spawn_file_actions_t actions;
     pid_t pid;
-    int status;
+    int status = 0;
     (void)fflush(stdout);
     /* If our parent has left SIGCHLD ignored, waitpid would get no status. */
     (void)signal(SIGCHLD, SIG_DFL);
     posix_spawn_file_actions_init(&actions);
     posix_spawn_file_actions_adddup2(&actions, in, STDIN_FILENO);
     posix_spawn_file_actions_adddup2(&actions, out, STDOUT_FILENO);
+    if (errors->fd >= 0)
+        posix_spawn_file_actions_adddup2(&actions, errors->fd, STDERR_FILENO);
     int no = posix_spawnp(&pid, argv[0], &actions, NULL, (char *const *)argv, environ);
     posix_spawn_file_actions_destroy(&actions);
     if (no != 0)
         return -no;
-    while (waitpid(pid, &status, 0) < 0)
-        if (errno != EINTR)
+    for (pid_t ended = -1; ended != pid;) {
+        ended = waitpid(pid, &status, errors->fd >= 0 ? WNOHANG : 0);
+        if (ended < 0 && errno != EINTR)
             return -errno;
+        if (errors->fd >= 0)
+            show_new_lines(errors);
+        if (ended == 0)
+            g_usleep(POLL_US);
+    }
     return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 }
 
 /* Unlike pipes, files in memory never fill up, and a daemon that inherits one does not keep us waiting. */
-int subprocess_run(const char *const *argv, const char *input, GString *output, struct errmsg *msg)
+int subprocess_run_io(const char *const *argv, const struct subprocess_io *io, struct errmsg *msg)
 {
     int in = memfd_create("input", MFD_CLOEXEC), out = memfd_create("output", MFD_CLOEXEC);
-    int status = in < 0 || out < 0 ? -errno : fd_write_all_at(in, bytes_str(input), 0);
+    struct error_filter errors = {.fd = io->errors ? memfd_create("errors", MFD_CLOEXEC) : -1,
+                                  .hold_from = io->hold_from ? io->hold_from : ""};
+    int status = in < 0 || out < 0 ? -errno : fd_write_all_at(in, io->input, 0);
     if (status == 0)
-        status = spawn_and_wait(argv, in, out);
-    if (status >= 0 && output) {
-        g_autofree char *text = g_malloc(OUTPUT_MAX);
-        const int64_t n = fd_read_all_at(out, text, OUTPUT_MAX, 0);
-        g_string_append_len(output, text, MAX(n, 0));
-    }
+        status = spawn_and_wait(argv, in, out, &errors);
+    if (status >= 0 && io->output)
+        append_file(out, 0, io->output);
+    if (status >= 0 && io->errors)
+        append_file(errors.fd, errors.shown, io->errors);
     close_fd(&in);
     close_fd(&out);
+    close_fd(&errors.fd);
     return status < 0 ? errmsg_set(msg, -ERR_IO, "run %s: %s", argv[0], strerror(-status)) : status;
+}
+
+int subprocess_run(const char *const *argv, const char *input, GString *output, struct errmsg *msg)
+{
+    const struct subprocess_io io = {.input = bytes_str(input), .output = output};
+    return subprocess_run_io(argv, &io, msg);
 }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include "cluster/base/clock.h"
 #include "cluster/ctl/commands.h"
+#include "cluster/ctl/placement/cmd_group.h"
 #include "cluster/ctl/placement/manual_mode.h"
 #include "cluster/survey/records.h"
 #include "cluster/survey/survey.h"
@@ -32,7 +33,7 @@ static int show(struct client *c, const struct balance_status *asked, bool as_js
 
 static int balance(struct ctl *ctl, struct client *c, const char *mode, bool as_json)
 {
-    const uint64_t deadline_ns = clock_deadline(ctl->timeout_s * 1000);
+    uint64_t deadline_ns = clock_deadline(ctl->timeout_s * 1000);
     const bool to_auto = g_strcmp0(mode, BALANCE_AUTO) == 0;
     g_autofree struct balance_status *s = NULL;
     struct errmsg msg = {""};
@@ -42,9 +43,14 @@ static int balance(struct ctl *ctl, struct client *c, const char *mode, bool as_
     if (!s)
         return ctl_error("balance: this needs feature level 7: start or upgrade all nodes and "
                          "mounts first (raftfsctl status names the older ones)");
-    if (s->now.n_groups == 0 && !s->automatic && (to_auto || !mode))
-        return ctl_error("balance: all data is in group 0, and so on every node; first run "
-                         "raftfsctl group create, and raftfsctl group join");
+    const bool lacks_groups = s->now.n_groups == 0 && !s->automatic;
+    if (lacks_groups && !mode)
+        return ctl_error("balance: all data is in group 0, and so on every node; "
+                         "`raftfsctl balance auto` spreads it, with at most %d copies",
+                         PLACEMENT_REPLICAS);
+    if (lacks_groups && to_auto && group_add_first(ctl, c) != CTL_OK)
+        return CTL_FAILED;
+    deadline_ns = clock_deadline(ctl->timeout_s * 1000);
     if (mode)
         err = record_put(c, BALANCE_LEAVING_RECORD, BYTES_NONE, deadline_ns, &msg);
     if (err == 0 && to_auto)

@@ -5,6 +5,8 @@
  * Gid and members are chosen here and named in the request, so a request whose answer was lost can
  * be repeated: the same group again is there already.
  */
+#include "cluster/ctl/placement/cmd_group.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -14,8 +16,10 @@
 #include "cluster/survey/answers.h"
 #include "cluster/ctl/placement/change.h"
 #include "cluster/ctl/commands.h"
+#include "cluster/ctl/placement/config_text.h"
 #include "cluster/ctl/placement/homes.h"
 #include "cluster/ctl/placement/manual_mode.h"
+#include "cluster/setup/cluster_init.h"
 
 #define ASK_MS   3000
 #define PAUSE_US 50000
@@ -119,13 +123,18 @@ static unsigned without_leader(const struct group_cmd *c)
     return n;
 }
 
-static int wait_led(struct group_cmd *c)
+static void await_leaders(struct group_cmd *c)
 {
     while (without_leader(c) > 0 && clock_mono_ns() < c->deadline_ns) {
         ask_leaders(c);
         if (without_leader(c) > 0)
             g_usleep(PAUSE_US);
     }
+}
+
+static int wait_led(struct group_cmd *c)
+{
+    await_leaders(c);
     for (unsigned k = 0; k < c->n_made; k++) {
         g_autofree char *members = nodes_text(c->made[k].home.ids, c->made[k].home.n, ", ");
         if (c->leader[k])
@@ -139,6 +148,93 @@ static int wait_led(struct group_cmd *c)
                          "status shows more)",
                          without_leader(c), c->n_made, c->ctl->timeout_s);
     return CTL_OK;
+}
+
+/* --- the first groups ------------------------------------------------------------------------- */
+
+/* Groups that are made without a node could get fewer copies or zones than the data has now. */
+static int check_all_usable(const struct group_cmd *c)
+{
+    const struct msg_members_reply *r = &c->now.members.reply;
+    for (const struct member *m = r->members; m < r->members + r->n_members; m++) {
+        const unsigned i = capacity_node_index(&c->all, m->node);
+        if (m->roles != 0 && (i == c->all.n_nodes || !c->all.nodes[i].usable))
+            return ctl_error("balance: the first groups need all nodes, but n%" PRIu32
+                             " is down, drained or catching up; see raftfsctl health",
+                             m->node);
+        if (m->roles != 0 && c->all.nodes[i].room == 0)
+            return ctl_error("balance: n%" PRIu32 " is full, and the data can only leave group 0 "
+                             "by being copied: free some space there first",
+                             m->node);
+    }
+    return CTL_OK;
+}
+
+static bool is_bootstrapping(const struct group_cmd *c)
+{
+    for (unsigned i = 0; i < c->answers.n; i++)
+        if (status_counter(&c->answers.all[i].reply, "bootstrap_pending", 0) != 0)
+            return true;
+    return false;
+}
+
+static int make_first(struct group_cmd *c)
+{
+    struct errmsg msg = {""};
+    if (homes_look(c->client, &c->now, &msg) < 0)
+        return ctl_error("balance: %s", msg.text);
+    homes_balance(&c->now, &c->all);
+    answers_ask(c->client, ASK_MS, &c->answers);
+    homes_weigh(&c->answers, &c->all);
+    if (check_all_usable(c) != CTL_OK)
+        return CTL_FAILED;
+    if (is_bootstrapping(c))
+        return ctl_error("balance: the nodes are still creating the groups that init asked for; "
+                         "first run raftfsctl health --wait");
+    const unsigned copies = MIN(c->all.n_nodes, PLACEMENT_REPLICAS);
+    const unsigned wanted =
+        MIN(cluster_init_groups(c->all.n_nodes, c->now.members.reply.shards), GROUPS_MANUAL_MAX);
+    if (wanted == 0)
+        return ctl_error("balance: one node has nothing to balance; first run raftfsctl node add");
+    for (unsigned i = 0; i < c->all.n_groups && c->n_made < wanted; i++)
+        if (!c->all.groups[i].silent && c->all.groups[i].home.n >= copies)
+            c->made[c->n_made++] = c->all.groups[i];
+    while (c->n_made < wanted)
+        if (group_make(c, free_gid(c)) != CTL_OK)
+            return CTL_FAILED;
+    await_leaders(c);
+    if (without_leader(c) > 0)
+        return ctl_error("balance: %u of %u new groups have no leader yet; run the same command "
+                         "again to continue",
+                         without_leader(c), c->n_made);
+    return CTL_OK;
+}
+
+static int join_first(const struct group_cmd *c)
+{
+    const struct change_options silently = {.no_wait = TRUE, .json = TRUE};
+    struct group_id gids[GROUPS_MAX];
+    struct msg_config_change m = {.op = CONFIG_JOIN, .n_gids = c->n_made, .gids = gids};
+    struct json unused;
+    for (unsigned i = 0; i < c->n_made; i++)
+        gids[i].gid = c->made[i].gid;
+    change_begin(&unused);
+    const int status = change_run(c->ctl, "balance", &m, &silently, &unused);
+    json_finish(&unused);
+    if (status == CTL_OK)
+        (void)ctl_error("balance: the data now moves from group 0 to %u group%s with %u copies; "
+                        "raftfsctl status shows the progress",
+                        c->n_made, plural(c->n_made), MIN(c->all.n_nodes, PLACEMENT_REPLICAS));
+    return status;
+}
+
+int group_add_first(struct ctl *ctl, struct client *client)
+{
+    struct group_cmd c = {ctl, client, clock_deadline(ctl->timeout_s * 1000)};
+    const int status = make_first(&c) == CTL_OK ? join_first(&c) : CTL_FAILED;
+    answers_finish(&c.answers);
+    homes_finish(&c.now);
+    return status;
 }
 
 /* --- the command ------------------------------------------------------------------------------ */

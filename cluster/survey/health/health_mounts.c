@@ -19,11 +19,15 @@ void health_mounts(const struct health_view *v, GArray *ret)
                          "journalctl -b -u '*.mount'",
                          n->node);
         if (n->reply && status_counter(n->reply, "mounts_refused", 0) > 0)
-            findings_add(ret, HEALTH_WELL, "mount-refused", n->node,
-                         "a mount on the machine of n%u is refused, probably for a revoked or "
-                         "expired certificate; the node's log has the mount point, and the mount's "
-                         "log (its log= file, or else journalctl -t raftfs) the reason; see "
-                         "\"Revoked mounts\" in raftfsctl(8)",
-                         n->node);
+            findings_add(
+                ret, HEALTH_WELL, "mount-refused", n->node,
+                "a mount on the machine of n%u is refused, probably for a revoked or "
+                "expired certificate; the node's log has the mount point, and the mount's "
+                "log (its log= file, or else journalctl -t raftfs) the reason; if expired, run "
+                "`raftfsctl cert renew NAME` and copy NAME.crt there; if revoked but "
+                "still trusted, remove NAME.crt and NAME.key there and run `raftfsctl "
+                "cert add NAME --ssh=HOST` with its former restrictions; "
+                "see \"A running mount is refused\" in raftfs-troubleshooting(7)",
+                n->node);
     }
 }

@@ -5,6 +5,7 @@
 #include "cluster/survey/health/health_refused.h"
 #include "cluster/survey/health/health_zones.h"
 #include "cluster/survey/health/unready.h"
+#include "cluster/survey/records.h"
 
 #define REPLICAS 3
 
@@ -123,10 +124,14 @@ static void judge_presence(const struct health_view *v, unsigned i, GArray *firs
                      n->node);
     } else if (m && (m->roles & MEMBER_DRAINED)) {
         bool missed = !n->reply && is_needed(v, n->node);
+        const char *roll = record_list_find(v->records, ROLL_RECORD)
+                               ? " (but an upgrade roll is unfinished: see raftfsctl upgrade)"
+                               : "";
         findings_add(missed ? first : rest, HEALTH_DEGRADED, "drained", n->node,
-                     "n%u is drained: it leads nothing; when its maintenance is over%s: raftfsctl "
-                     "node resume n%u",
-                     n->node, n->reply ? "" : ", start raftfsd there, then", n->node);
+                     "n%u is drained: it %s; when its maintenance is over%s: raftfsctl "
+                     "node resume n%u%s",
+                     n->node, n->reply ? "leads nothing" : "does not answer",
+                     n->reply ? "" : ", start raftfsd there, then", n->node, roll);
     } else if (!n->reply) {
         judge_silent(v, i, first, rest);
     }

@@ -92,10 +92,11 @@ TEST(a_drained_node_is_to_be_resumed_and_started_if_it_is_down)
           "n3 is drained: it leads nothing; when its maintenance is over: raftfsctl node resume "
           "n3\n");
     falls_silent(&p, 3);
-    finds(&p, "degraded\n"
-              "n3 is drained: it leads nothing; when its maintenance is over, start raftfsd there, "
-              "then: raftfsctl node resume n3\n"
-              "group 0 stops if one more of its nodes fails\n");
+    finds(&p,
+          "degraded\n"
+          "n3 is drained: it does not answer; when its maintenance is over, start raftfsd there, "
+          "then: raftfsctl node resume n3\n"
+          "group 0 stops if one more of its nodes fails\n");
 }
 
 TEST(without_a_majority_the_nodes_to_start_come_first)

@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * guest_locks.h - keeps a roll from ending the locks of guests.
+ *
+ * A guest's locks do not move with it to another node. A drain waits for a short lock by itself, but not for one like
+ * that of a database. A lock that is taken just before the drain is missed. Nodes below LEVEL_10 report no locks, so
+ * each of their guests counts as having one.
+ */
+#pragma once
+
+#include "cluster/ctl/ctl.h"
+
+/* Blocks until no guest of the node (0: of any) keeps a file locked. -ERR_BUSY after that many seconds. */
+NODISCARD int guest_locks_await(const struct ctl *ctl, struct client *c, uint32_t node,
+                                unsigned seconds, struct errmsg *msg);
