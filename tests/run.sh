@@ -26,7 +26,7 @@ if [ "${RAFTFS_LOCKED:-}" != "$build" ]; then
     flock -n "$build" true || echo "waiting for another run in $build; set RAFTFS_BUILD to run beside it" >&2
     RAFTFS_LOCKED=$build exec flock -o "$build" sh "$0" "$@"
 fi
-tier=default folder='' pattern='' shell_regex=. check='' parts=''
+tier=default folder='' pattern='' shell_regex=. check='' parts='' meson_wrapper=''
 usage() {
     echo "usage: run.sh [--quick | --ci | --long] [FOLDER | PATTERN]
        run.sh --release[=PART]; the parts are: $(release_parts | paste -sd ' ')
@@ -110,6 +110,11 @@ build_releases() {
     progress 'building earlier releases' logged_steps logged env RAFTFS_TIER="${tiers##* }" sh "$top/tests/lib/release.sh" "$build/gcc"
 }
 
+# Likewise.
+pack_archives() {
+    for label in first next; do sh "$top/tests/lib/archive.sh" "$build/gcc" $label >/dev/null 2>&1; done
+}
+
 # Lowers the priority of the subshell that calls it. $$ is not that subshell.
 yield_cpu() { renice -n "${1:-19}" -p "$(exec sh -c 'echo $PPID')" >/dev/null 2>&1 || :; }
 
@@ -151,14 +156,16 @@ meson_tests() { # LABEL DIR SUITE...
     fi
     names=$(echo "$names" | pending "$label" "$dir") || count "$label:pending" 1
     [ -n "$names" ] || return 0
-    rm -f "$dir/meson-logs/$1.json" # of an earlier run
+    json=$dir/meson-logs/$1${meson_wrapper:+-sh}.json # meson adds the name of the wrapper's program
+    rm -f "$json" # of an earlier run
     echo "== $(echo "$names" | wc -l) tests of the $label build"
     log=$dir.$1.log && : >"$log"
     # shellcheck disable=SC2086
     progress "$label tests" logged_steps logged recording "$label" "$dir" ${under:-} meson test -C "$dir" --no-rebuild \
-        --print-errorlogs --num-processes $((4 * cores + 1)) --logbase "$1" --timeout-multiplier "$patience" $names
+        --print-errorlogs --num-processes $((4 * cores + 1)) --logbase "$1" --timeout-multiplier "$patience" \
+        ${meson_wrapper:+--wrapper "$meson_wrapper"} $names
     status=$? failed_before=$(counted failed)
-    count_meson "$label" "$dir/meson-logs/$1.json"
+    if [ -s "$json" ]; then count_meson "$label" "$json"; else count "$label:no-results" 1; fi
     [ $status -ne 0 ] || return 0
     [ "$(counted failed)" -gt "$failed_before" ] || count "$label:meson" 1 # it ended before its tests did
     # The reasons first, for the output may be cut; and none of the tests that passed.
@@ -307,6 +314,7 @@ default_tier() { # SUITE...
 # The lock tells when the simulations have ended: a subshell cannot wait for its sibling.
 tests_with_timers() { # SUITE...
     took 'shell tests below 800'
+    meson_wrapper="sh '$top/tests/lib/session_nice.sh'" # or they would starve the upgrades
     plain_tests "$@"
     progress 'sanitizer builds and simulations' : flock "$build/simulations.log" cat "$build/simulations.log"
     took 'the rest of the builds and simulations'
@@ -322,6 +330,7 @@ ci_tier() { # SUITE..., besides the simulations
     unpack_programs
     build_plain sim trace "$@"
     [ -n "$filter" ] || build_releases
+    [ -n "$filter" ] || pack_archives
     took releases
     rm -f "$build/package.status" "$build/lint.status"
     exec 7>"$build/simulations.log"

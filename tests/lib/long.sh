@@ -15,7 +15,7 @@
 release_parts() {
     printf '%s\n' programs seeds simulator upgrades outside-ci
     if grep -qx VERSION_CODENAME=trixie /etc/os-release; then echo debian12; else echo debian13; fi
-    printf '%s\n' readme boot arm64 arm64-unit
+    printf '%s\n' readme archive boot arm64 arm64-unit
 }
 
 long_parts() {
@@ -39,6 +39,7 @@ run_part() { # PART
     outside-ci) new_seeds && short_forms && tiers=long && shell_part . ;;
     readme) for system in debian12 debian13; do platform $system readme 'README.md tests/demo.sh'; done ;;
     debian12 | debian13) platform "$1" tests 'README.md man/* tests/*' ;;
+    archive) archive_part ;;
     boot) boot 110 111 270 271 274 287 288 303 320 329 349 ;;
     arm64) arm64 cluster 'tests/demo.sh tests/lib/mixed_cluster.sh' ;;
     arm64-unit) arm64 unit 'tests/unit/* tests/trace/* tests/fuzz/*' ;;
@@ -106,6 +107,7 @@ meson_part() { # SUITE...
 shell_part() { # REGEX
     shell_regex=$1
     unpack_programs
+    ! selected_shell | grep -q '^618-' || unpack_kubernetes
     build_plain
     build_releases
     shell_tests sh "$build/gcc"
@@ -156,6 +158,13 @@ boot() { # NUMBER...: the shell tests that depend most on the kernel
     once boot:kernel "$files $(shell_files "$@")" env --default-signal=INT,QUIT sh "$top/tests/boot.sh" "$@" &
     once boot:units "$files man/raftfsctl.8 man/raftfs-tasks.7 tests/unit/mr/base/cgroup.c" sh "$top/tests/boot.sh"
     wait
+}
+
+archive_part() {
+    short_forms
+    unpack_programs
+    build_plain
+    once archive:published "tests/archive.sh $(shell_files 637 820)" env RAFTFS_BIN="$build/gcc" sh "$top/tests/archive.sh"
 }
 
 # lint.sh has a cache of its own.

@@ -14,7 +14,7 @@ began=$(date +%s)
 # it, and a raftfs lives as long as one of these. So each test keeps its mounts to itself.
 set -- sh "$file"
 ! unshare -m true 2>/dev/null || set -- sh "$(dirname "$0")/own_mounts.sh" "$@"
-limit=600 # ends a test that hangs; on a very busy machine the slowest take four minutes
+limit=900 # ends a test that hangs; beside the unit tests on two cores, an upgrade takes up to eight minutes
 [ "${RAFTFS_TIER:-}" != long ] || limit=10800
 # A daemon has no terminal to which a sanitizer could report, and the test may not notice its end.
 reports=$(mktemp -d) && chmod 1777 "$reports" || exit 1
