@@ -311,13 +311,14 @@ default_tier() { # SUITE...
     plain_tests "$@"
 }
 
-# The lock tells when the simulations have ended: a subshell cannot wait for its sibling.
+# The simulations end first: with autogroup their low priority has no effect, and they would starve these tests.
+# The lock tells when they have ended: a subshell cannot wait for its sibling.
 tests_with_timers() { # SUITE...
     took 'shell tests below 800'
-    meson_wrapper="sh '$top/tests/lib/session_nice.sh'" # or they would starve the upgrades
-    plain_tests "$@"
     progress 'sanitizer builds and simulations' : flock "$build/simulations.log" cat "$build/simulations.log"
     took 'the rest of the builds and simulations'
+    meson_wrapper="sh '$top/tests/lib/session_nice.sh'" # or they would starve the upgrades
+    plain_tests "$@"
     for kind in $variants; do
         with_lower_tiers ${kind}_tests
         took $kind
