@@ -8,5 +8,5 @@ foreach name, more : {'beat': ['lone.c'], 'lease': ['lone.c'], 'log': [], 'progr
   test('raft-' + name,
     executable('raft-' + name, [name + '.c'] + more,
       implicit_include_directories: false, dependencies: [raft_group_dep, t_dep]),
-    suite: 'unit', timeout: 120) # random takes seconds, on a machine that is busy with more many
+    suite: name == 'random' ? 'sim' : 'unit', timeout: 120) # random only computes, for half a minute
 endforeach
