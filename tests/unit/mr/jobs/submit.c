@@ -215,6 +215,20 @@ TEST(the_loser_does_not_move_the_run_of_the_winner_into_the_history)
     }
 }
 
+/* Its first write removes saved work, after which it may wait for seconds. */
+TEST(a_submission_that_is_overtaken_while_it_removes_saved_work_learns_of_the_new_run)
+{
+    struct rival r = {.act = submit};
+    begin();
+    rig_put(&g, "/items", "good\nbad\n");
+    T_OK(rig_submit(&g, "x", "input: /items\neach: line\ntries: 1\nmap: [ $1 = good ]\n"));
+    assert_string_equal(rig_wait(&g, "x"), "failed");
+    rig_put(&g, "/jobs/x.job", SPEC);
+    assert_int_equal(begin_race(&r, 1), -ETXTBSY);
+    T_CONTAINS(rig_cat(&g, NULL, "last-error"), "the previous run has not ended");
+    end_race(&r);
+}
+
 /* All that remains of a rival that replaces the directory, but loses the race for the record. */
 static int remove_dir(struct rig *m)
 {
