@@ -126,7 +126,10 @@ int earlier_runs_keep(struct submit *s, const struct job_record *old)
     if (no == 0 && resume_has_work(&s->st, old)) {
         clean_old(s, old);
         volume_await_quota(s->o->v, s->o->jobs_ino, s->who->uid);
-        no = find_occupant(s, &occupant); /* another submission may have come meanwhile */
+        const fs_ino before = occupant;
+        no = find_occupant(s, &occupant);
+        if (no == 0 && occupant && occupant != before)
+            return -EAGAIN;
     }
     if (no == 0)
         no = keep_texts(s, old);

@@ -62,7 +62,8 @@ NODISCARD int submit_write(struct submit *s, fs_ino dir, const char *name,
                            const struct volume_caller *who, uint32_t mode, struct bytes text);
 
 /* earlier_runs.c: the run that ended becomes plain files, in .history if it is still where it was:
- * nothing of it depends on records any more. 0 or a negative errno, perhaps with s->msg. */
+ * nothing of it depends on records any more. 0 or a negative errno, perhaps with s->msg.
+ * -EAGAIN: another submission has taken the name meanwhile, so read the record again. */
 NODISCARD int earlier_runs_keep(struct submit *s, const struct job_record *old);
 /* After that: deletes the rows of its tasks and of its directory. */
 NODISCARD int earlier_runs_delete_rows(struct submit *s, const struct job_record *old);
