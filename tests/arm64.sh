@@ -102,7 +102,7 @@ test_unit() {
     build_into "$work/build"
     echo "== the unit tests"
     export RAFTFS_SKIP="$not_emulated"
-    names=$(jq -er '.[] | select(.suite - ["raftfs:unit", "raftfs:trace"] != .suite) | .name' \
+    names=$(jq -er '.[] | select(.suite - ["raftfs:unit", "raftfs:trace"] != .suite or .name == "raft-random") | .name' \
         "$work/build/meson-info/intro-tests.json")
     names=$(echo "$names" | pending arm64 "$work/build")
     [ -n "$names" ] || return 0
