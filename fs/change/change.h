@@ -28,8 +28,8 @@
  *
  * A subscriber never waits for the cluster, for a request of the kernel or for a lock that is held
  * across either: the next lease, and with it every mount's writes, would wait too. It takes leaf locks
- * only, and vnode.lock only for kinds that are published without it. For INODE, NAME and LEASE it may
- * sleep until a timeout that it has given to the kernel is over, 0.2 s at most.
+ * only, and vnode.lock only for kinds that are published without it. For INODE, NAME, LEASE and DATA
+ * it may sleep until a timeout that it has given to the kernel or a guest is over, 0.2 s at most.
  */
 #pragma once
 

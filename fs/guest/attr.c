@@ -30,7 +30,7 @@ static uint64_t join_time(uint64_t sec, uint32_t nsec)
     return (uint64_t)(s * SECOND_NS + MIN(nsec, SECOND_NS - 1));
 }
 
-static struct fuse_attr attr_of(const struct volume_attr *a)
+struct fuse_attr fuse_attr_of(const struct volume_attr *a)
 {
     struct fuse_attr f = {.ino = a->ino,
                           .size = a->size,
@@ -50,14 +50,14 @@ static struct fuse_attr attr_of(const struct volume_attr *a)
 
 static void answer_attr(struct op *r, const struct volume_attr *a)
 {
-    const struct fuse_attr_out out = {.attr = attr_of(a)};
+    const struct fuse_attr_out out = {.attr = fuse_attr_of(a)};
 
     op_answer(r, &out, sizeof(out));
 }
 
 void op_answer_entry(struct op *r, const struct volume_attr *a)
 {
-    const struct fuse_entry_out out = {.nodeid = a->ino, .attr = attr_of(a)};
+    const struct fuse_entry_out out = {.nodeid = a->ino, .attr = fuse_attr_of(a)};
 
     inode_found(r, a);
     op_answer(r, &out, sizeof(out));
@@ -89,7 +89,7 @@ int op_statx(struct op *r)
 
     if (rc)
         return rc;
-    const struct fuse_attr_out attr = {.attr = attr_of(&a)};
+    const struct fuse_attr_out attr = {.attr = fuse_attr_of(&a)};
     const struct statx_reply out = statx_reply_of(&attr, a.btime_ns);
     op_answer(r, &out, sizeof(out));
     return 0;

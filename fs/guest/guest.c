@@ -28,6 +28,8 @@ int guests_create(struct volume *volume, struct guests **ret)
     g->mounts = g_ptr_array_new();
     g->running = g_ptr_array_new();
     rng_seed_os(&g->rng);
+    g->leases = lease_table_create(volume);
+    g->tags = content_tags_create(volume);
     volume_on_evict(volume, on_evict, g);
     *ret = g;
     return 0;
@@ -47,6 +49,7 @@ static struct guest *guest_create(struct guests *all, uint64_t key, uint64_t mou
     g->rights = *rights;
     g->rights.directory = g_strdup(rights->directory);
     g->owners = (struct siphash_key){rng_next(&all->rng), rng_next(&all->rng)};
+    lease_holder_init(&g->holder, all->leases);
     inodes_init(g);
     handles_init(g);
     lockers_init(g);
@@ -229,6 +232,18 @@ static int find_inode(struct op *r)
     return rc == -ESTALE && (flags & OP_HANDLE) ? -EIO : rc;
 }
 
+static int run(struct op *r)
+{
+    struct lease_holder *holder = &r->guest->holder;
+
+    if (!guest_ends_leases(r->head.opcode, &r->in))
+        return binding_run(r);
+    lease_holder_begin_change(holder, guest_generation(&r->head));
+    const int rc = binding_run(r);
+    lease_holder_end_change(holder);
+    return rc;
+}
+
 static int execute(struct op *r)
 {
     int rc = fence_pass(r);
@@ -238,7 +253,7 @@ static int execute(struct op *r)
     if (rc == 0 && (r->kind->flags & OP_CHANGES) && r->rights->read_only)
         rc = -EROFS;
     if (rc == 0)
-        rc = binding_run(r);
+        rc = run(r);
     if (rc == -EINTR && ((r->kind->flags & OP_CHANGES) || r->head.opcode == FUSE_OPEN))
         r->guest->aborts++;
     links_end_request(r);
@@ -416,6 +431,8 @@ void guests_destroy(struct guests *all)
     all->closing = true;
     guests_tick(all, UINT64_MAX);
     ASSERT(all->mounts->len == 0 && all->running->len == 0 && all->handles == 0);
+    content_tags_destroy(all->tags);
+    lease_table_destroy(all->leases);
     g_ptr_array_unref(all->mounts);
     g_ptr_array_unref(all->running);
     pthread_cond_destroy(&all->op_ended);

@@ -41,7 +41,7 @@ struct guests;
 
 /* volume is borrowed. */
 NODISCARD int guests_create(struct volume *volume, struct guests **ret);
-/* Closes all files. No other call may be in progress. */
+/* Closes all files, and waits until all leases have expired. No other call may be in progress. */
 void guests_destroy(struct guests *g);
 
 /* Executes one request. Blocks as the volume does; any number of threads may call it. The mount is

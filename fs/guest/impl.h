@@ -13,7 +13,9 @@
 #include <pthread.h>
 #include "cluster/base/rng.h"
 #include "fs/acl/acl.h"
+#include "fs/guest/content_tags.h"
 #include "fs/guest/guest.h"
+#include "fs/guest/lease_table.h"
 #include "fs/lock/lock.h"
 #include "fs/schema/schema.h"
 
@@ -26,6 +28,8 @@
 
 struct guests {
     struct volume *volume;
+    struct lease_table *leases;
+    struct content_tags *tags;
     pthread_mutex_t lock; /* guards the rest and each guest's tables; before volume.lock */
     GPtrArray *mounts;    /* struct guest */
     GSList *lingering;    /* those that have ended, but must keep their locks for now */
@@ -62,6 +66,7 @@ struct guest {
     GHashTable *held;          /* locks.c */
     _Atomic uint64_t aborts;   /* counts the changes that have ended with -EINTR */
     struct siphash_key owners; /* maps lock owners to ids that no other mount has */
+    struct lease_holder holder;
 };
 
 union op_args { /* the fixed part of a request */
@@ -92,6 +97,7 @@ union op_args { /* the fixed part of a request */
     struct guest_leave_in leave;
     struct guest_bind_in bind;
     struct guest_settle_in settle;
+    struct guest_lease_in lease;
 };
 
 /* A request's hold on a file (claims.c). */
@@ -148,6 +154,8 @@ struct op_kind {
 NODISCARD int op_parse(struct op *r, struct bytes request);
 /* Whether it is one component of a path. */
 NODISCARD int name_check(const char *s);
+/* Takes the next NUL-terminated string of d, and checks it. what: as in op_kind.strings. */
+NODISCARD int op_take_string(struct dec *d, char what, const char **ret);
 
 /* --- guest.c --- */
 
@@ -320,7 +328,7 @@ NODISCARD int handle_find(struct op *r, uint64_t number, int access, struct hand
 void handle_unref(struct handle *h);
 DEFINE_CLEANUP(struct handle *, handle_unref)
 
-/* --- names.c, attr.c, files.c, locks.c, handover.c: the table's functions --- */
+/* --- names.c, attr.c, files.c, locks.c, handover.c, leases.c: the table's functions --- */
 
 int op_lookup(struct op *r);
 int op_forget(struct op *r);
@@ -370,6 +378,8 @@ int op_lseek(struct op *r);
 int op_leave(struct op *r);
 int op_reopen(struct op *r);
 
+int op_lease(struct op *r);
+
 void lockers_init(struct guest *g);
 /* Whether the mount holds a lock of this file; ino 0: of any. */
 bool locks_held(struct guest *g, fs_ino ino);
@@ -389,6 +399,7 @@ int op_setlkw(struct op *r);
 int op_interrupt(struct op *r);
 int op_destroy(struct op *r);
 
+struct fuse_attr fuse_attr_of(const struct volume_attr *a);
 void op_answer(struct op *r, const void *p, size_t n);
 void op_answer_entry(struct op *r, const struct volume_attr *a); /* takes over a reference */
 void op_answer_made(struct op *r, const struct volume_attr *a);  /* .. takes one */

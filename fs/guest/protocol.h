@@ -59,9 +59,9 @@ static inline int guest_flags_decode(uint32_t flags)
 
 /* --- generations --- */
 
-/* A mount moves to its next generation, modulo 2^16, when it abandons a request that has an effect,
- * and when its serving process restarts (fence.c). A request carries the generation in the padding
- * at the end of its header. An older node ignores it; an older mount sends 0. */
+/* A mount moves to its next generation, modulo 2^16, when it abandons a request that has an effect
+ * or ends leases, and when its serving process restarts (fence.c). A request carries the generation in
+ * the padding at the end of its header. An older node ignores it; an older mount sends 0. */
 #define GUEST_GENERATION_AT (sizeof(struct fuse_in_header) - sizeof(uint16_t))
 
 static inline uint16_t guest_generation(const void *header)
@@ -171,6 +171,10 @@ enum guest_opcode {
     /* In: at most GUEST_PROGRESS_MAX handles (uint64_t). Out: for each a number (uint64_t) that
      * rises while a flush of its file advances. ENOSYS before version 0.6.0. */
     GUEST_PROGRESS,
+    /* Asks for the state of inodes, and for a lease on each. In: guest_lease_in, and at most
+     * GUEST_LEASES_MAX times a guest_lease_item with its name. Out: a guest_lease_out for each. Only
+     * the first may be a regular file, or wait for the cluster. ENOSYS before version 0.7.0. */
+    GUEST_LEASE,
 };
 
 struct guest_bind_in {
@@ -218,6 +222,35 @@ struct guest_stamp {
     uint64_t size;
 };
 
+/* A lease is never recalled: the node delays changes until it has expired. The mount counts this
+ * time by clock_boot_ns, from before it sends the request. */
+#define GUEST_LEASE_NS   UINT64_C(50000000)
+#define GUEST_LEASES_MAX 32
+struct guest_lease_in {
+    uint32_t wants_leases; /* else the reply only tells the present state */
+    uint32_t padding;
+};
+/* A NUL-terminated name follows, which is empty if `parent` is 0. */
+struct guest_lease_item {
+    uint64_t nodeid;
+    uint64_t parent; /* in which the mount has last seen this directory under that name */
+};
+enum guest_lease_flags {
+    GUEST_FOUND = 1 << 0,  /* else the whole guest_lease_out is zero */
+    GUEST_LEASED = 1 << 1, /* a directory's attributes, or a file's contents and size */
+    GUEST_NAME_FOUND = 1 << 2,
+    GUEST_NAME_LEASED = 1 << 3,
+    GUEST_HAS_ACL = 1 << 4,
+};
+struct guest_lease_out {
+    uint32_t flags;
+    uint32_t padding;
+    /* Of a regular file; never 0. If two replies have the same tag, each READ between them has
+     * returned the present contents. */
+    uint64_t tag;
+    struct fuse_attr attr;
+};
+
 /* Its reply begins with the fuse_entry_out of an inode that may be open. */
 static inline bool guest_finds_file(uint32_t opcode)
 {
@@ -243,7 +276,7 @@ static inline bool opcode_is_call(uint32_t opcode)
 {
     return opcode != FUSE_FORGET && opcode != FUSE_BATCH_FORGET && opcode != FUSE_INTERRUPT &&
            opcode != FUSE_RELEASE && opcode != FUSE_RELEASEDIR && opcode != FUSE_DESTROY &&
-           (opcode < GUEST_WATCH || opcode == GUEST_RELINK);
+           (opcode < GUEST_WATCH || opcode == GUEST_RELINK || opcode == GUEST_LEASE);
 }
 
 /* Such a request names root, not the user who changed the pages. in: its fixed part. */
@@ -280,10 +313,39 @@ static inline bool guest_has_effect(uint32_t opcode, const void *in)
     case GUEST_BIND:
     case GUEST_SETTLE:
     case GUEST_PROGRESS:
+    case GUEST_LEASE:
         return false;
     case FUSE_OPEN:
         return get_le32((const uint8_t *)in + offsetof(struct fuse_open_in, flags)) & O_TRUNC;
     default:
         return true;
+    }
+}
+
+/* Whether a mount gives up all its leases before it sends this request, so that the node need not wait for them. It
+ * takes no new one until the request has ended, and none on a file that it has open for writing. in: as above. */
+static inline bool guest_ends_leases(uint32_t opcode, const void *in)
+{
+    switch (opcode) {
+    case FUSE_MKNOD:
+    case FUSE_MKDIR:
+    case FUSE_SYMLINK:
+    case FUSE_UNLINK:
+    case FUSE_RMDIR:
+    case FUSE_RENAME:
+    case FUSE_RENAME2:
+    case FUSE_LINK:
+    case GUEST_RELINK:
+    case FUSE_CREATE:
+    case FUSE_TMPFILE:
+    case FUSE_SETATTR:
+    case FUSE_SETXATTR:
+    case FUSE_REMOVEXATTR:
+        return true;
+    case FUSE_OPEN:
+        return get_le32((const uint8_t *)in + offsetof(struct fuse_open_in, flags)) &
+               (O_ACCMODE | O_TRUNC);
+    default:
+        return false;
     }
 }

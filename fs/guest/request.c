@@ -67,6 +67,7 @@ static const struct op_kind own_kinds[] = {
     [GUEST_BIND - GUEST_WATCH] = {FIXED(bind), "", false, OP_NO_INODE, op_bind},
     [GUEST_SETTLE - GUEST_WATCH] = {FIXED(settle), "", false, OP_NO_INODE, op_settle},
     [GUEST_PROGRESS - GUEST_WATCH] = {0, "", true, OP_NO_INODE, op_progress},
+    [GUEST_LEASE - GUEST_WATCH] = {FIXED(lease), "", true, OP_NO_INODE, op_lease},
 };
 
 static const struct op_kind *find_kind(uint32_t opcode)
@@ -89,8 +90,7 @@ int name_check(const char *s)
     return 0;
 }
 
-/* Takes the next NUL-terminated string of d. */
-static int take_string(struct dec *d, char what, const char **ret)
+int op_take_string(struct dec *d, char what, const char **ret)
 {
     const uint8_t *end = d->n ? memchr(d->p, '\0', d->n) : NULL;
 
@@ -125,7 +125,7 @@ int op_parse(struct op *r, struct bytes request)
     const char **strings[] = {&r->name, &r->other};
     for (unsigned i = 0; r->kind->strings[i]; i++) {
         ASSERT(i < ARRAY_LEN(strings));
-        int rc = take_string(&d, r->kind->strings[i], strings[i]);
+        int rc = op_take_string(&d, r->kind->strings[i], strings[i]);
         if (rc)
             return rc;
     }

@@ -67,6 +67,8 @@ static void ask_one(struct state *s, uint32_t opcode, uint8_t node, uint8_t hand
         memcpy(copy, &s->handles[handle % KNOWN], 8);
     if (opcode >= OWN_KINDS)
         opcode += GUEST_WATCH - OWN_KINDS;
+    if (opcode == GUEST_LEASE && node && body.n >= sizeof(struct guest_lease_in) + 8)
+        memcpy(copy + sizeof(struct guest_lease_in), &s->nodes[node % KNOWN], 8);
     if (opcode == FUSE_SETLKW)
         opcode = FUSE_SETLK; /* nobody would let go of it */
     s->locks += opcode == FUSE_SETLK || opcode == FUSE_GETLK;
@@ -101,7 +103,7 @@ void fuzz_one(struct bytes in)
 static void add(struct enc *e, uint8_t opcode, uint8_t node, const void *fixed, size_t n,
                 const char *name)
 {
-    const uint8_t head[] = {opcode, node, fixed && opcode != FUSE_CREATE,
+    const uint8_t head[] = {opcode, node, fixed && opcode != FUSE_CREATE && opcode < OWN_KINDS,
                             (uint8_t)(n + (name ? strlen(name) + 1 : 0))};
 
     enc_raw(e, head, sizeof(head));
@@ -118,6 +120,10 @@ void fuzz_seeds(void)
     const struct fuse_lk_in lock = {.lk = {.end = 9, .type = F_WRLCK}};
     const struct fuse_setattr_in set = {.valid = FATTR_MODE | FATTR_SIZE, .mode = 0600, .size = 9};
     const struct fuse_getxattr_in list = {.size = 100};
+    const struct {
+        struct guest_lease_in in;
+        struct guest_lease_item item;
+    } lease = {{.wants_leases = true}, {FUSE_ROOT_ID, FUSE_ROOT_ID}};
 
     for (uint8_t which = 0; which < 4; which++) {
         struct enc e CLEANUP(enc_finish) = {0};
@@ -125,6 +131,7 @@ void fuzz_seeds(void)
         add(&e, FUSE_LOOKUP, 0, NULL, 0, "ann");
         add(&e, FUSE_CREATE, 0, &create, sizeof(create), "f");
         add(&e, FUSE_READ, 1, &read, sizeof(read), NULL);
+        add(&e, OWN_KINDS + GUEST_LEASE - GUEST_WATCH, 1, &lease, sizeof(lease), "ann");
         add(&e, FUSE_SETLK, 1, &lock, sizeof(lock), NULL);
         add(&e, FUSE_SETATTR, 1, &set, sizeof(set), NULL);
         add(&e, FUSE_LISTXATTR, 1, &list, sizeof(list), NULL);
