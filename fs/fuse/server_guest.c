@@ -97,7 +97,8 @@ static int greet(struct server *s, struct errmsg *msg)
 
 static int prepare(struct server *s, struct errmsg *msg)
 {
-    relay_attach(s->relay, s->daemon.session, s->daemon.slots, s->record->features);
+    relay_attach(s->relay, s->daemon.session, s->daemon.slots, s->record->features,
+                 s->options.readahead_kib);
     if (evictor_create(s->daemon.session, s->daemon.nodes, NULL, &s->evictor) < 0)
         return errmsg_set(msg, -ERR_IO, "cannot start a thread");
     return 0;

@@ -53,7 +53,8 @@ static void abandon(struct relay_nodes *n, const uint8_t *request, uint32_t gene
     struct fuse_in_header h;
 
     memcpy(&h, request, sizeof(h));
-    if (guest_has_effect(h.opcode, request + sizeof(h)))
+    if (guest_has_effect(h.opcode, request + sizeof(h)) ||
+        guest_ends_leases(h.opcode, request + sizeof(h)))
         (void)__atomic_compare_exchange_n(&n->record->generation, &generation, generation + 1,
                                           false, __ATOMIC_SEQ_CST, __ATOMIC_SEQ_CST);
 }

@@ -251,6 +251,16 @@ bool relay_call_pause(const struct relay_call *c)
     return !relay_is_cancelled(c->ask->cancel);
 }
 
+static bool only_reads(const struct relay_call *c)
+{
+    if (c->head.opcode != FUSE_READ || !reopen_is_allowed(c) || marks_has(c->u->marks, c->ino))
+        return false;
+    for (const GList *l = relay_handles_of(c->u, c->ino); l; l = l->next)
+        if ((((const struct saved_guest_handle *)l->data)->flags & O_ACCMODE) != O_RDONLY)
+            return false;
+    return true;
+}
+
 /* A node reports a loss once, so it has to hear of a reply that has not arrived. */
 static int exchange(struct relay_call *c)
 {
@@ -266,8 +276,9 @@ static int exchange(struct relay_call *c)
     /* A restart neither waits for a poll nor repeats it, and without states only its reply tells. */
     if (may_report && !h->opening && c->head.unique >= FIRST_POLL)
         missed = h->writer.unanswered = ++u->clock;
+    const bool may_cache = only_reads(c);
     pthread_mutex_unlock(&u->lock);
-    const int r = relay_nodes_ask(u->nodes, c->ask, &c->reply, &c->answer);
+    const int r = relay_cache_ask(u->cache, c->ask, may_cache, &c->reply, &c->answer);
     pthread_mutex_lock(&u->lock);
     if (r == 0) {
         parse_reply(c);

@@ -50,7 +50,7 @@ int relay_greet(struct fuse_session *session, bool checks, unsigned readahead_ki
 }
 
 void relay_attach(struct relay *r, struct fuse_session *session, struct slots *slots,
-                  uint64_t features)
+                  uint64_t features, unsigned readahead_kib)
 {
     const GArray *unfinished = slots_unfinished(slots);
 
@@ -58,6 +58,8 @@ void relay_attach(struct relay *r, struct fuse_session *session, struct slots *s
     r->device = fuse_session_fd(session);
     r->slots = slots;
     r->features = features;
+    if (features & FUSE_DIRECT_IO_ALLOW_MMAP)
+        relay_cache_keep_data(r->cache, (size_t)readahead_kib * KIB(1));
     /* A node of an older release ignores generations. It may still wait for a lock, and would take
      * it once more after the repeated request. */
     for (guint i = 0, waiters = 0; i < unfinished->len; i++) {
@@ -230,7 +232,8 @@ int relay_create(struct client *client, struct saved *saved, bool debug, struct 
     r->client = client;
     r->saved = saved;
     r->nodes = relay_nodes_create(client, saved);
-    r->unsynced = relay_unsynced_create(r->nodes, saved);
+    r->cache = relay_cache_create(r->nodes);
+    r->unsynced = relay_unsynced_create(r->nodes, r->cache, saved);
     r->barrier = relay_barrier_create(r->unsynced);
     r->debug = debug;
     r->threads_max = most_threads();
@@ -373,6 +376,7 @@ void relay_destroy(struct relay *r)
     client_cancel_finish(&r->poll_cancel);
     barrier_destroy(r->barrier);
     relay_unsynced_destroy(r->unsynced);
+    relay_cache_destroy(r->cache);
     relay_nodes_destroy(r->nodes);
     g_array_free(r->forgets, TRUE);
     pthread_cond_destroy(&r->wanted);

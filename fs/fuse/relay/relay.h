@@ -41,7 +41,7 @@ NODISCARD int relay_greet(struct fuse_session *session, bool checks, unsigned re
                           uint64_t *ret_features, struct errmsg *msg);
 /* features: from relay_greet, in this process or an earlier one. Both pointers are borrowed. */
 void relay_attach(struct relay *r, struct fuse_session *session, struct slots *slots,
-                  uint64_t features);
+                  uint64_t features, unsigned readahead_kib);
 /* Until it is unmounted, or a signal ends the session. Then no thread is left, and what still waited
  * has got EINTR. ids (kcache.h) and evictor are borrowed. */
 NODISCARD int relay_run(struct relay *r, struct node_ids *ids, struct evictor *evictor);

@@ -20,6 +20,7 @@
 struct relay {
     struct client *client;
     struct relay_nodes *nodes;
+    struct relay_cache *cache;
     struct relay_unsynced *unsynced;
     struct unlock_barrier *barrier;
     struct relay_files *files; /* while it runs, both */

@@ -42,6 +42,8 @@ static void forget(struct relay_unsynced *u, uint64_t ino)
         struct fuse_forget_one one;
     } batch = {{.count = 1}, {.nodeid = ino, .nlookup = 1}};
 
+    if (relay_cache_forget(u->cache, ino, 1) == 0)
+        return;
     pthread_mutex_unlock(&u->lock);
     relay_nodes_tell(u->nodes, 0, FUSE_BATCH_FORGET, bytes_of(&batch, sizeof(batch)));
     pthread_mutex_lock(&u->lock);

@@ -28,9 +28,11 @@ static bool is_lost_file(struct relay *r, const struct fuse_in_header *h, struct
 /* The lock is held. */
 static void queue_forget(struct relay *r, uint64_t id, uint64_t lookups)
 {
-    const struct fuse_forget_one f = {relay_names_forget(r->names, id, lookups), lookups};
+    const fs_ino ino = relay_names_forget(r->names, id, lookups);
+    const struct fuse_forget_one f = {ino, relay_cache_forget(r->cache, ino, lookups)};
 
-    g_array_append_val(r->forgets, f);
+    if (f.nlookup > 0)
+        g_array_append_val(r->forgets, f);
 }
 
 static bool pass_answer(struct relay *r, struct fuse_in_header *h, const struct relay_original *was,

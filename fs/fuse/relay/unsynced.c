@@ -5,7 +5,8 @@
 #include "fs/fuse/base/caller.h"
 #include "fs/fuse/base/slots.h"
 
-struct relay_unsynced *relay_unsynced_create(struct relay_nodes *nodes, struct saved *saved)
+struct relay_unsynced *relay_unsynced_create(struct relay_nodes *nodes, struct relay_cache *cache,
+                                             struct saved *saved)
 {
     struct relay_unsynced *u = g_new0(struct relay_unsynced, 1);
     g_autoptr(GPtrArray) losses = saved_inherit(saved, SAVED_LOSS);
@@ -14,6 +15,7 @@ struct relay_unsynced *relay_unsynced_create(struct relay_nodes *nodes, struct s
     rng_seed_os(&rng);
     u->name_key = (struct siphash_key){rng_next(&rng), rng_next(&rng)};
     u->nodes = nodes;
+    u->cache = cache;
     u->saved = saved;
     u->marks = marks_create(saved);
     pthread_mutex_init(&u->lock, NULL);

@@ -13,13 +13,14 @@
  */
 #pragma once
 
-#include "fs/fuse/relay/failover.h"
+#include "fs/fuse/relay/cache.h"
 
 struct relay_unsynced;
 struct unfinished_request;
 
-/* Both are borrowed; saved: as for relay_create. */
-struct relay_unsynced *relay_unsynced_create(struct relay_nodes *nodes, struct saved *saved);
+/* All are borrowed; saved: as for relay_create. */
+struct relay_unsynced *relay_unsynced_create(struct relay_nodes *nodes, struct relay_cache *cache,
+                                             struct saved *saved);
 void relay_unsynced_destroy(struct relay_unsynced *u);
 /* Before the first request, for each one that an earlier process has left unanswered. */
 void relay_unsynced_inherit(struct relay_unsynced *u, const struct unfinished_request *request);
@@ -28,7 +29,7 @@ struct marks *relay_unsynced_marks(const struct relay_unsynced *u); /* borrowed 
 bool relay_unsynced_has_writes(struct relay_unsynced *u, uint64_t handle);
 bool relay_unsynced_may_be_locked(struct relay_unsynced *u, uint64_t handle);
 
-/* relay_nodes_ask, for each request of the kernel. -ERR_IO also if it fails because of a loss. */
+/* relay_cache_ask, for each request of the kernel. -ERR_IO also if it fails because of a loss. */
 NODISCARD int relay_unsynced_ask(struct relay_unsynced *u, struct relay_ask *a, struct buf **ret,
                                  struct bytes *ret_answer);
 /* The user accepts all losses, as by an fsync of each file. a: the request for that, which is not sent. */

@@ -34,6 +34,7 @@ struct file_handles {
 
 struct relay_unsynced {
     struct relay_nodes *nodes;
+    struct relay_cache *cache;
     struct saved *saved;
     struct marks *marks;
     struct siphash_key name_key;

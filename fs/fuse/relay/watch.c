@@ -150,7 +150,7 @@ void *relay_watch_main(void *relay)
         const unsigned pause_ms = look_at_all(r, due);
         const bool trim = heap_trim_is_due(&r->trim, r->threads.length, clock_mono_ns());
         pthread_mutex_unlock(&r->lock);
-        if (trim)
+        if (relay_cache_expire(r->cache) || trim)
             (void)malloc_trim(0);
         send_interrupts(r, due);
         relay_unsynced_expire(r->unsynced);

@@ -101,9 +101,16 @@ failover_fixture = static_library('failover_fixture', 'guest/failover_t.c',
   '../../../fs/fuse/relay/unsynced.c', '../../../fs/fuse/relay/binding.c', '../../../fs/fuse/relay/failover.c',
   '../../../fs/fuse/relay/handover.c', '../../../fs/fuse/relay/handles.c', '../../../fs/fuse/relay/outcome.c',
   '../../../fs/fuse/relay/renames.c', '../../../fs/fuse/relay/reopen.c', '../../../fs/fuse/base/caller.c',
+  '../../../fs/fuse/relay/cache.c', '../../../fs/fuse/relay/directories.c', '../../../fs/fuse/relay/pages.c',
+  '../../../fs/fuse/relay/readahead.c',
   c_args: '-Dclient_nodes=network_nodes', # the fake client knows only one
   dependencies: guest_fixture_dep)
 foreach name : ['both_mounts', 'guest_failover', 'guest_losses', 'guest_marks', 'guest_reopen']
   test('fs-' + name, executable('test_fs_' + name, 'guest/' + name + '.c', link_with: failover_fixture,
     dependencies: guest_fixture_dep), suite: ['unit', 'threads'], timeout: 120)
+endforeach
+foreach name : ['guest_contents', 'guest_leases']
+  test('fs-' + name, executable('test_fs_' + name, 'guest/' + name + '.c', 'guest/lease_clock.c',
+    link_with: failover_fixture, link_args: ['-Wl,--wrap=clock_boot_ns', '-Wl,--wrap=nanosleep'],
+    dependencies: guest_fixture_dep), suite: 'unit', timeout: 120)
 endforeach

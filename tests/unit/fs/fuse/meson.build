@@ -33,6 +33,7 @@ foreach path, t : {
     'fuse/kcache/eof_page.c', 'fuse/kcache/read_order.c', 'fuse/base/caller.c', 'fuse/base/heap_trim.c', 'fuse/base/threads.c',
     'fuse/base/caller_process.c', 'fuse/base/slots.c', 'fuse/base/interrupt.c', 'fuse/relay/watch.c',
     'fuse/base/unlock_barrier.c', 'fuse/base/held_locks.c', 'fuse/relay/unlocks.c',
+    'fuse/relay/cache.c', 'fuse/relay/directories.c', 'fuse/relay/pages.c', 'fuse/relay/readahead.c',
     '../cluster/client/cancel.c', '../cluster/client/withdrawal.c']},
   'kcache/attr_cache': on_fake_volume,
   'kcache/dentry_cache': on_fake_volume,

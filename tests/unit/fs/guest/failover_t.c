@@ -13,8 +13,10 @@ uint64_t f, fh;
 bool delays, holds_reply, ignores_flush_flags, sends_no_states;
 void (*before_request)(void);
 void (*before_reply)(void);
+struct relay_cache *relay_cache;
 struct relay_unsynced *unsynced;
-uint64_t messages;
+uint64_t messages, received;
+bool knows_no_leases;
 
 static struct saved *records;
 static int saved_fd;
@@ -61,12 +63,16 @@ static struct buf *deliver(uint32_t node, struct bytes message, struct client_ca
         put_le32((uint8_t *)m.request.p + sizeof(struct fuse_in_header) +
                      offsetof(struct fuse_flush_in, unused),
                  0);
+    uint8_t *opcode = (uint8_t *)m.request.p + offsetof(struct fuse_in_header, opcode);
+    if (knows_no_leases && get_le32(opcode) == GUEST_LEASE)
+        put_le32(opcode, UINT32_MAX);
     guests_serve(servers[node].guests, program.key, m.mount, &program.rights, m.request, &answer);
     if (relay_error_of(enc_view(&answer)) == EREMOTE)
         forward(m.request, &answer);
     if ((sends_no_states || ignores_flush_flags) && answer.n)
         answer.n = get_le32(answer.p);
     messages++;
+    received += answer.n;
     const int error = relay_error_of(enc_view(&answer));
     if (cancel && (error == EREMOTE || error == EAGAIN))
         cancel->fired = true;
@@ -99,10 +105,15 @@ int client_ask_once(struct client *c UNUSED, struct client_once *o, unsigned *re
     return 0;
 }
 
-void resume(void)
+void deliver_delayed(void)
 {
     if (delayed.n)
         buf_unref(deliver(1, enc_view(&delayed), NULL));
+}
+
+void resume(void)
+{
+    deliver_delayed();
     guests_tick(servers[1].guests, UINT64_MAX);
 }
 
@@ -131,13 +142,16 @@ static void start_process(int fd)
     saved_fd = fd;
     T_OK(saved_open(fd, &records, NULL));
     nodes = relay_nodes_create(NULL, records);
-    unsynced = relay_unsynced_create(nodes, records);
+    relay_cache = relay_cache_create(nodes);
+    relay_cache_keep_data(relay_cache, GUEST_IO_MAX);
+    unsynced = relay_unsynced_create(nodes, relay_cache, records);
 }
 
 static void end_process(void)
 {
     nodes->node = 0; /* it tells no node */
     relay_unsynced_destroy(unsynced);
+    relay_cache_destroy(relay_cache);
     relay_nodes_destroy(nodes);
     saved_close(records);
     (void)close(saved_fd);
@@ -158,7 +172,7 @@ void restart_process(void)
 int set_up(void **state UNUSED)
 {
     mounts_flush_after_ns = UINT64_C(3600000000000);
-    ignores_flush_flags = sends_no_states = false;
+    ignores_flush_flags = sends_no_states = knows_no_leases = false;
     observer = node_begin();
     for (unsigned i = 1; i <= NODES; i++) {
         servers[i].m = mount_on(observer.cluster);

@@ -19,8 +19,10 @@ struct server {
 extern struct node observer; /* serves no mount */
 extern struct server servers[NODES + 1];
 extern struct relay_nodes *nodes;
+extern struct relay_cache *relay_cache;
 extern struct relay_unsynced *unsynced;
 extern uint64_t messages;     /* that the nodes have got */
+extern uint64_t received;     /* the bytes of their answers */
 extern struct kernel program; /* has "f" open, at node 1 */
 extern uint64_t f, fh;
 
@@ -30,7 +32,9 @@ extern void (*before_request)(void); /* runs once, while a request is on its way
 extern void (*before_reply)(void);   /* runs once, while a reply is on its way */
 extern bool ignores_flush_flags;     /* as a node before 0.4.0 does */
 extern bool sends_no_states;         /* as one of 0.4.0 */
+extern bool knows_no_leases;         /* as one of 0.6.0 */
 
+void deliver_delayed(void); /* node 1 gets the message that has stayed in its socket */
 void resume(void);          /* node 1 executes and flushes all that it has */
 void expire(void *arg);     /* ends the session of node 1 */
 void restart_process(void); /* of the mount */

@@ -347,7 +347,7 @@ static struct fuse_init_out greet(void)
     uint64_t features;
     T_OK(relay_greet(NULL, true, 128, &features, NULL));
     slots = slots_create(NULL, device);
-    relay_attach(relay, NULL, slots, features);
+    relay_attach(relay, NULL, slots, features, 128);
     assert_int_equal(read(kernel, &a, sizeof(a)), sizeof(a));
     assert_int_equal(a.h.error, 0);
     return a.out;
