@@ -13,7 +13,7 @@
 #   SYSTEMS     null raftfs writeback moosefs ceph   see fs_systems.sh; one that is not installed is skipped
 #   WORKLOADS   small large                          small: tar cp git grep regrep rm sqlite
 #                                                    large: write read randread randwrite syncwrite
-#                                                    also: checkout make mkdir find truncate
+#                                                    also: checkout status make mkdir find truncate lines start
 #   FILES       1000                                 files in the tree: the first ones of /usr/include, repeated if need be
 #   FILE_MB     256                                  size of the large file
 #   RUNS        3                                    each on a new cluster; the systems take turns
@@ -106,6 +106,9 @@ old_git() { git -C tree --git-dir="$work/old.git" --work-tree=. "$@"; }
 prepare_checkout() { need_tree && input_repository && cp -r "$T/repository/.git" old.git && old_git reset -q && remount; }
 run_checkout() { old_git checkout -q other; }
 
+prepare_status() { [ -e tree/.git ] || { need_tree && run_git; } && run_status; }
+run_status() { git -C tree status -s; }
+
 prepare_make() { input_project && cp -r "$T/project" project && remount; }
 run_make() { make -s -C project CC=gcc; }
 
@@ -132,6 +135,12 @@ run_write() { dd if="$T/large" of=large bs=1M conv=fsync status=none; }
 
 prepare_read() { need_large && remount; }
 run_read() { dd if=large of=/dev/null bs=1M status=none; }
+
+prepare_lines() { need_large && remount; }
+run_lines() { dd if=large of=/dev/null bs=8K count=2048 status=none; }
+
+prepare_start() { cp "$(command -v perl)" program && remount; }
+run_start() { for _ in $(seq 10); do ./program -e 1 || return; done; }
 
 prepare_randread() { need_large && remount; }
 run_randread() {
@@ -179,6 +188,9 @@ title() { # WORKLOAD
     randwrite) echo "$((files / 2)) random writes, fsync" ;;
     syncwrite) echo "$((files / 4)) x append, fsync" ;;
     truncate) echo "$((files / 4)) x write, ftruncate" ;;
+    status) echo "git status" ;;
+    lines) echo "cold read of 16 MiB in pieces of 8 KiB" ;;
+    start) echo "10 starts of perl" ;;
     *) return 1 ;;
     esac
 }

@@ -11,10 +11,11 @@
 #   null         a FUSE daemon that keeps everything in memory, and uses no network
 #   raftfs       the cluster that `raftfsctl init` makes by default
 #   writeback    the same, mounted with -o writeback
+#   guest        the same, mounted as a guest whose directory is the root
 #   colocated    the same cluster, with its third node on the client
 #   private      a private store on the client
 #   image        a copy of the stopped cluster in the directory $IMAGE, as snapshots.sh makes them
-#   ...@DIR      one of these five from another build directory
+#   ...@DIR      one of these six from another build directory
 #   ceph         one monitor, one MDS and three OSDs, with three copies; mounted by ceph-fuse
 #   moosefs      one master and three chunk servers, with three copies
 #
@@ -104,6 +105,9 @@ raftfs_mount() { on "$client" "$build/fs/fuse/raftfs" -o log="$T/mounts.log" -o 
 
 writeback_servers() { raftfs_servers; }
 writeback_mount() { raftfs_mount -o writeback; }
+
+guest_servers() { raftfs_servers && raftfs_ctl cert add guest --subtree /; }
+guest_mount() { on "$client" "$build/fs/fuse/raftfs" -o log="$T/mounts.log" -o "conf=$data/cluster/guest.conf" "$at"; }
 
 colocated_servers() { raftfs_servers "$client" && client_node=$(processes "$client"); }
 colocated_mount() { raftfs_mount; }
@@ -195,7 +199,7 @@ system_is_installed() {
     system_select "$1"
     [ -x "$build/fs/fuse/raftfs" ] || fail "no raftfs in $build"
     case $kind in
-    null | raftfs | colocated | image | private) ;;
+    null | raftfs | guest | colocated | image | private) ;;
     writeback) "$build/fs/fuse/raftfs" --help 2>&1 | grep -qw writeback ;;
     ceph) which ceph ceph-mon ceph-osd ceph-mds ceph-fuse >/dev/null ;;
     moosefs) which mfsmaster mfschunkserver mfsmount >/dev/null ;;
