@@ -182,12 +182,10 @@ static unsigned lane_of(const struct guest_request *q)
     case FUSE_DESTROY:
     case GUEST_LEAVE:
         return MOUNTS;
-    case FUSE_GETATTR: /* of the guest's directory: does this node work? */
-        return h->nodeid == FUSE_ROOT_ID ? MOUNTS : FILES;
     case FUSE_SETLKW:
         return is_unlock(q->wants) ? FILES : LOCKS;
     default:
-        return FILES;
+        return guest_checks_root(h) ? MOUNTS : FILES;
     }
 }
 

@@ -2,15 +2,17 @@
 #include "fs/guest/content_tags.h"
 
 #include <pthread.h>
-#include "cluster/base/clock.h"
+#include "cluster/base/thread.h"
 #include "fs/change/change.h"
 #include "fs/coherence.h"
 #include "fs/core/core.h"
 #include "fs/schema/schema.h"
 
-/* A block lease of a larger file covers many shards, and a writer waits for a recall in each. */
-#define CHEAP_LEASE_MAX MIB(1024)
-#define PAUSE_NS        UINT64_C(10000000000)
+/* A reader waits for a block lease, and a writer for its recall in each shard. So after one has failed or was
+ * recalled, the file gets no further one for so many times as long as the attempt took. */
+#define PAUSE_FACTOR   100
+#define ATTEMPT_MAX_NS UINT64_C(600000000)
+#define RIVAL_MS       20 /* a reader waits so long for another one's attempt */
 
 struct tagged_file {
     fs_ino ino;
@@ -26,6 +28,8 @@ struct content_tags {
     pthread_mutex_t lock; /* guards what follows; only the cache's lock is taken under it */
     GHashTable *files;    /* a set of struct tagged_file */
     GQueue lru;           /* the same, most recently used first */
+    GHashTable *leasing;  /* the inodes for which a thread is asking for a block lease */
+    pthread_cond_t leased;
     uint64_t last_tag;
 };
 
@@ -67,31 +71,37 @@ static bool is_current(const struct content_tags *t, const struct tagged_file *f
            (!needs_block_lease(a) || (f->blocks && block_lease_is_valid(t->volume, f->blocks)));
 }
 
-/* The lock is released while the groups are asked for a block lease. */
-static void renew(struct content_tags *t, const struct volume_attr *a)
+static void set_tag(struct content_tags *t, struct tagged_file *f, const struct volume_attr *a,
+                    struct block_lease *blocks)
 {
-    struct block_lease *blocks = NULL;
-
-    if (needs_block_lease(a)) {
-        if (clock_boot_ns() < use_file(t, a->ino)->paused_until_ns)
-            return;
-        pthread_mutex_unlock(&t->lock);
-        blocks = block_lease_create(t->volume, a->ino, a->size);
-        pthread_mutex_lock(&t->lock);
-    }
-    struct tagged_file *f = use_file(t, a->ino);
-    if (is_current(t, f, a)) { /* the old block lease had only expired */
-        block_lease_destroy(blocks);
-        return;
-    }
-    if (a->size > CHEAP_LEASE_MAX && (!blocks || f->blocks))
-        f->paused_until_ns = clock_boot_ns() + PAUSE_NS;
-    if (needs_block_lease(a) && !blocks)
-        return;
     block_lease_destroy(f->blocks);
     f->blocks = blocks;
     f->data_version = a->data_version;
     f->tag = ++t->last_tag;
+}
+
+/* The lock is released while the groups are asked. */
+static void lease_blocks(struct content_tags *t, const struct volume_attr *a)
+{
+    const uint64_t began_ns = clock_boot_ns();
+
+    g_hash_table_add(t->leasing, (void *)&a->ino);
+    pthread_mutex_unlock(&t->lock);
+    struct block_lease *blocks = block_lease_create(t->volume, a->ino, a->size);
+    pthread_mutex_lock(&t->lock);
+    g_hash_table_remove(t->leasing, &a->ino);
+    pthread_cond_broadcast(&t->leased);
+
+    struct tagged_file *f = use_file(t, a->ino);
+    const uint64_t now_ns = clock_boot_ns();
+    if (is_current(t, f, a)) { /* the old one had only expired */
+        block_lease_destroy(blocks);
+        return;
+    }
+    if (!blocks || f->blocks)
+        f->paused_until_ns = now_ns + PAUSE_FACTOR * MIN(now_ns - began_ns, ATTEMPT_MAX_NS);
+    if (blocks)
+        set_tag(t, f, a, blocks);
 }
 
 /* --- calls --- */
@@ -118,8 +128,17 @@ uint64_t content_tag_get(struct content_tags *t, fs_ino ino, struct volume_attr 
     if (!volume_get_valid_attr(t->volume, ino, &valid))
         return 0;
     pthread_mutex_lock(&t->lock);
-    if (!is_current(t, use_file(t, ino), &valid.attr))
-        renew(t, &valid.attr);
+    /* The kernel fetches several parts of a mapping at once. */
+    const uint64_t until_ns = clock_deadline(RIVAL_MS);
+    while (g_hash_table_contains(t->leasing, &ino) &&
+           cond_wait_until(&t->leased, &t->lock, until_ns))
+        ;
+    struct tagged_file *f = use_file(t, ino);
+    const bool is_due = !g_hash_table_contains(t->leasing, &ino) && !is_current(t, f, &valid.attr);
+    if (is_due && !needs_block_lease(&valid.attr))
+        set_tag(t, f, &valid.attr, NULL);
+    else if (is_due && f->paused_until_ns <= clock_boot_ns())
+        lease_blocks(t, &valid.attr);
     pthread_mutex_unlock(&t->lock);
     return content_tag_find(t, ino, ret); /* the file may have changed meanwhile */
 }
@@ -144,6 +163,8 @@ struct content_tags *content_tags_create(struct volume *volume)
 
     t->volume = volume;
     pthread_mutex_init(&t->lock, NULL);
+    pthread_cond_init(&t->leased, NULL);
+    t->leasing = g_hash_table_new(ino_hash, g_int64_equal);
     t->files = g_hash_table_new_full(ino_hash, g_int64_equal, file_destroy, NULL);
     change_subscribe(volume->changes, CHANGE_INODE | CHANGE_DATA | CHANGE_ROLLED_BACK, on_change,
                      t);
@@ -156,6 +177,8 @@ void content_tags_destroy(struct content_tags *t)
         return;
     change_unsubscribe(t->volume->changes, on_change, t);
     g_hash_table_unref(t->files);
+    g_hash_table_unref(t->leasing);
+    pthread_cond_destroy(&t->leased);
     pthread_mutex_destroy(&t->lock);
     g_free(t);
 }

@@ -24,5 +24,6 @@ void content_tags_destroy(struct content_tags *t);
 /* The regular file's tag, and the attributes that go with it. 0: it has none, or that cannot be proved now. It sends no
  * request. */
 uint64_t content_tag_find(struct content_tags *t, fs_ino ino, struct volume_attr *ret);
-/* The same, but it tries to make one. That may take 0.2 s. */
+/* The same, but it tries to make one. For a file above 128 KiB that asks the groups which hold its blocks; it
+ * gives up on one that is silent for 0.1 s. */
 uint64_t content_tag_get(struct content_tags *t, fs_ino ino, struct volume_attr *ret);

@@ -35,8 +35,7 @@ static bool may_be_late(const struct op *r)
 static bool may_overtake(const struct op *r)
 {
     return (r->kind->flags & OP_SILENT) || r->head.opcode == FUSE_DESTROY ||
-           r->head.opcode == GUEST_PROGRESS ||
-           (r->head.opcode == FUSE_GETATTR && r->head.nodeid == FUSE_ROOT_ID);
+           r->head.opcode == GUEST_PROGRESS || guest_checks_root(&r->head);
 }
 
 /* A FLUSH or FSYNC concerns one file, and cannot be cancelled while its group is unavailable. */

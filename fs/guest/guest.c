@@ -232,31 +232,25 @@ static int find_inode(struct op *r)
     return rc == -ESTALE && (flags & OP_HANDLE) ? -EIO : rc;
 }
 
-static int run(struct op *r)
-{
-    struct lease_holder *holder = &r->guest->holder;
-
-    if (!guest_ends_leases(r->head.opcode, &r->in))
-        return binding_run(r);
-    lease_holder_begin_change(holder, guest_generation(&r->head));
-    const int rc = binding_run(r);
-    lease_holder_end_change(holder);
-    return rc;
-}
-
 static int execute(struct op *r)
 {
-    int rc = fence_pass(r);
+    const bool ends_leases = guest_ends_leases(r->head.opcode, &r->in);
 
+    /* Before the fence, so that a request that overtakes this one there gets no lease. */
+    if (ends_leases)
+        lease_holder_begin_change(&r->guest->holder, guest_generation(&r->head));
+    int rc = fence_pass(r);
     if (rc == 0)
         rc = find_inode(r);
     if (rc == 0 && (r->kind->flags & OP_CHANGES) && r->rights->read_only)
         rc = -EROFS;
     if (rc == 0)
-        rc = run(r);
+        rc = binding_run(r);
     if (rc == -EINTR && ((r->kind->flags & OP_CHANGES) || r->head.opcode == FUSE_OPEN))
         r->guest->aborts++;
     links_end_request(r);
+    if (ends_leases)
+        lease_holder_end_change(&r->guest->holder);
     return rc == -EINTR && fence_has_cancelled(r) ? -GUEST_FENCED : rc;
 }
 

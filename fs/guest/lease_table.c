@@ -72,12 +72,14 @@ static void pause_for_change(struct lease_table *t, fs_ino ino, uint64_t now_ns)
 }
 
 /* A mount would not use a lease that it gets during its own change, but that change would wait for it. */
-static bool admits(const struct lease_holder *h, uint64_t now_ns)
+static bool admits(const struct lease_holder *h, fs_ino ino, uint64_t now_ns)
 {
     struct lease_table *t = h->table;
+    const struct barred_inode *barred = g_hash_table_lookup(t->barred, &ino);
 
     drop_expired(t, now_ns);
-    return h->changes == 0 && t->paused_until_ns <= now_ns && t->leases->len < LEASES_MAX;
+    return h->changes == 0 && t->paused_until_ns <= now_ns && t->leases->len < LEASES_MAX &&
+           (!barred || barred->until_ns <= now_ns);
 }
 
 /* --- changes --- */
@@ -131,10 +133,10 @@ void lease_holder_end_change(struct lease_holder *h)
 
 /* --- grants --- */
 
-bool lease_may_be_granted(const struct lease_holder *h)
+bool lease_may_be_granted(const struct lease_holder *h, fs_ino ino)
 {
     pthread_mutex_lock(&h->table->lock);
-    const bool may = admits(h, clock_boot_ns());
+    const bool may = admits(h, ino, clock_boot_ns());
     pthread_mutex_unlock(&h->table->lock);
     return may;
 }
@@ -146,8 +148,7 @@ static uint64_t record(const struct lease_holder *h, uint16_t generation, fs_ino
 
     pthread_mutex_lock(&t->lock);
     const uint64_t now_ns = clock_boot_ns();
-    const struct barred_inode *barred = g_hash_table_lookup(t->barred, &ino);
-    const bool may = admits(h, now_ns) && (!barred || barred->until_ns <= now_ns);
+    const bool may = admits(h, ino, now_ns);
     const struct granted_lease lease = {ino, now_ns + LEASE_HOLD_NS, h->id, generation};
     if (may)
         g_array_append_val(t->leases, lease);

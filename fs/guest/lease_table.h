@@ -44,8 +44,8 @@ void lease_holder_init(struct lease_holder *h, struct lease_table *t);
 void lease_holder_begin_change(struct lease_holder *h, uint16_t generation);
 void lease_holder_end_change(struct lease_holder *h);
 
-/* False: lease_grant would refuse every inode now. */
-bool lease_may_be_granted(const struct lease_holder *h);
+/* False: lease_grant would refuse this inode now; ino 0: every inode. */
+bool lease_may_be_granted(const struct lease_holder *h, fs_ino ino);
 
 struct lease_grant {
     struct volume_attr attr;

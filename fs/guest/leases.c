@@ -65,27 +65,40 @@ static uint32_t lease_name(struct op *r, const struct item *item, fs_ino ino, bo
     return GUEST_NAME_FOUND | (is_leased ? GUEST_NAME_LEASED : 0);
 }
 
-static struct guest_lease_out lease_directory(struct op *r, const struct item *item,
-                                              const struct volume_attr *now)
+static struct guest_lease_out lease_directory(struct op *r, const struct item *item)
 {
-    struct lease_grant lease = {.attr = *now};
-    const bool is_leased = grant(r, now->ino, &lease);
-    uint32_t flags = GUEST_FOUND | (is_leased ? GUEST_LEASED : 0);
+    struct lease_grant lease;
+    fs_ino ino;
 
+    if (inode_find(r, item->ids.nodeid, &ino) || volume_getattr(r->volume, ino, &lease.attr) ||
+        !S_ISDIR(lease.attr.mode))
+        return (struct guest_lease_out){0};
+    const bool is_leased = grant(r, ino, &lease);
+    uint32_t flags = GUEST_FOUND | (is_leased ? GUEST_LEASED : 0);
     if (lease.attr.has_acl)
         flags |= GUEST_HAS_ACL;
     if (item->ids.parent)
-        flags |= lease_name(r, item, now->ino, is_leased);
+        flags |= lease_name(r, item, ino, is_leased);
     return (struct guest_lease_out){.flags = flags, .attr = fuse_attr_of(&lease.attr)};
 }
 
-static struct guest_lease_out lease_file(struct op *r, fs_ino ino)
+static bool may_lease(const struct op *r, fs_ino ino)
+{
+    return r->in.lease.wants_leases && lease_may_be_granted(&r->guest->holder, ino);
+}
+
+/* As for a READ, a file that is not open is not searched for. */
+static struct guest_lease_out lease_file(struct op *r, uint64_t nodeid)
 {
     struct content_tags *tags = r->guest->all->tags;
     struct lease_grant lease;
     struct volume_attr a;
+    fs_ino ino;
 
-    if (!inode_is_open(r->guest, ino) || !content_tag_get(tags, ino, &a))
+    if (r->in.lease.subject == GUEST_FILE_IF_LEASED && !may_lease(r, nodeid))
+        return (struct guest_lease_out){0};
+    if (!inode_is_open(r->guest, nodeid) || inode_find(r, nodeid, &ino) ||
+        volume_getattr(r->volume, ino, &a) || !S_ISREG(a.mode) || !content_tag_get(tags, ino, &a))
         return (struct guest_lease_out){0};
     const bool is_leased = grant(r, ino, &lease);
     const uint64_t tag = content_tag_find(tags, ino, &a); /* as of the lease */
@@ -98,18 +111,6 @@ static struct guest_lease_out lease_file(struct op *r, fs_ino ino)
         .attr = fuse_attr_of(&a)};
 }
 
-static struct guest_lease_out lease_item(struct op *r, const struct item *item)
-{
-    struct volume_attr a;
-    fs_ino ino;
-
-    if (inode_find(r, item->ids.nodeid, &ino) || volume_getattr(r->volume, ino, &a))
-        return (struct guest_lease_out){0};
-    if (S_ISDIR(a.mode))
-        return lease_directory(r, item, &a);
-    return S_ISREG(a.mode) ? lease_file(r, ino) : (struct guest_lease_out){0};
-}
-
 static bool is_cached_directory(const struct op *r, uint64_t nodeid)
 {
     struct valid_attr valid;
@@ -120,13 +121,13 @@ static bool is_cached_directory(const struct op *r, uint64_t nodeid)
 
 static void renew(struct op *r, const struct item *items, int n, struct guest_lease_out *ret)
 {
-    if (!r->in.lease.wants_leases || !lease_may_be_granted(&r->guest->holder))
+    if (!may_lease(r, 0))
         return;
     const uint64_t until_ns = clock_boot_ns() + RENEWALS_MS * UINT64_C(1000000);
     const struct patience before = patience_begin(RENEWALS_MS);
     for (int i = 0; i < n && clock_boot_ns() < until_ns; i++)
         if (is_cached_directory(r, items[i].ids.nodeid))
-            ret[i] = lease_item(r, &items[i]);
+            ret[i] = lease_directory(r, &items[i]);
     patience_end(before);
 }
 
@@ -136,11 +137,16 @@ int op_lease(struct op *r)
     struct guest_lease_out out[GUEST_LEASES_MAX] = {0};
     fs_ino root;
     const int n = parse_items(r->data, items);
-    const int rc = n < 0 ? n : subtree_root(r, &root);
 
+    if (n < 0)
+        return n;
+    if (items[0].ids.nodeid != r->head.nodeid || r->in.lease.subject > GUEST_FILE_IF_LEASED)
+        return -EINVAL;
+    const int rc = subtree_root(r, &root);
     if (rc)
         return rc;
-    out[0] = lease_item(r, &items[0]);
+    out[0] = r->in.lease.subject == GUEST_DIRECTORY ? lease_directory(r, &items[0])
+                                                    : lease_file(r, r->head.nodeid);
     if (op_is_cancelled(r))
         return -EINTR;
     renew(r, items + 1, n - 1, out + 1);

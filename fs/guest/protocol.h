@@ -172,8 +172,9 @@ enum guest_opcode {
      * rises while a flush of its file advances. ENOSYS before version 0.6.0. */
     GUEST_PROGRESS,
     /* Asks for the state of inodes, and for a lease on each. In: guest_lease_in, and at most
-     * GUEST_LEASES_MAX times a guest_lease_item with its name. Out: a guest_lease_out for each. Only
-     * the first may be a regular file, or wait for the cluster. ENOSYS before version 0.7.0. */
+     * GUEST_LEASES_MAX times a guest_lease_item with its name. Out: a guest_lease_out for each. The
+     * first is the inode that the header names. The others are directories, which the node skips
+     * if they would delay the reply. ENOSYS before version 0.7.0. */
     GUEST_LEASE,
 };
 
@@ -226,9 +227,14 @@ struct guest_stamp {
  * time by clock_boot_ns, from before it sends the request. */
 #define GUEST_LEASE_NS   UINT64_C(50000000)
 #define GUEST_LEASES_MAX 32
+enum guest_lease_subject {
+    GUEST_DIRECTORY,
+    GUEST_FILE,          /* that the mount has open */
+    GUEST_FILE_IF_LEASED /* .. and whose tag, which is costly to make, is of no use without a lease */
+};
 struct guest_lease_in {
     uint32_t wants_leases; /* else the reply only tells the present state */
-    uint32_t padding;
+    uint32_t subject;      /* of the first item */
 };
 /* A NUL-terminated name follows, which is empty if `parent` is 0. */
 struct guest_lease_item {
@@ -269,6 +275,12 @@ static inline uint64_t guest_file_of(const struct fuse_in_header *h, struct byte
                             h->opcode == FUSE_GETATTR || h->opcode == STATX_OPCODE ||
                             h->opcode == FUSE_SETATTR;
     return names_file && h->nodeid != FUSE_ROOT_ID ? h->nodeid : 0;
+}
+
+/* Whether it only asks for the attributes of the guest's directory, as a check of the mount's health does. */
+static inline bool guest_checks_root(const struct fuse_in_header *h)
+{
+    return (h->opcode == FUSE_GETATTR || h->opcode == GUEST_LEASE) && h->nodeid == FUSE_ROOT_ID;
 }
 
 /* Whether a program has made the request, and not the kernel or a guest's mount by itself. */

@@ -106,7 +106,8 @@ int cache_pass(struct cache_call *k)
 
 /* It goes under the number and the relay_ask of the kernel's request, so that an interrupt finds it. That request stays
  * as it is, because a restart may repeat it. */
-int cache_pass_as(struct cache_call *k, uint32_t opcode, struct bytes in, bool small)
+int cache_pass_as(struct cache_call *k, uint32_t opcode, uint64_t nodeid, struct bytes in,
+                  bool small)
 {
     struct enc body CLEANUP(enc_finish) = {0};
     struct fuse_in_header head = k->head;
@@ -115,6 +116,7 @@ int cache_pass_as(struct cache_call *k, uint32_t opcode, struct bytes in, bool s
     const bool is_small = a->small;
 
     head.opcode = opcode;
+    head.nodeid = nodeid;
     head.len = (uint32_t)(sizeof(head) + in.n);
     (void)enc_room(&body, RELAY_HEAD);
     enc_raw(&body, &head, sizeof(head));
@@ -142,18 +144,19 @@ bool cache_wants_leases(const struct relay_cache *c)
     return c->changes == 0 && !c->is_far;
 }
 
-int cache_ask_for_leases(struct cache_call *k, struct bytes items, unsigned n,
-                         struct guest_lease_out *ret, struct lease *ret_lease)
+int cache_ask_for_leases(struct cache_call *k, enum guest_lease_subject subject, struct bytes items,
+                         unsigned n, struct guest_lease_out *ret, struct lease *ret_lease)
 {
     struct relay_cache *c = k->cache;
-    const struct guest_lease_in in = {.wants_leases = cache_wants_leases(c)};
+    const struct guest_lease_in in = {.wants_leases = cache_wants_leases(c), .subject = subject};
     const uint64_t sent_ns = clock_boot_ns(), arrivals = c->nodes->arrivals;
     const struct lease lease = {c->epoch, in.wants_leases ? sent_ns + GUEST_LEASE_NS : 0};
     struct enc request CLEANUP(enc_finish) = {0};
 
     enc_raw(&request, &in, sizeof(in));
     enc_raw(&request, items.p, items.n);
-    const int r = cache_pass_as(k, GUEST_LEASE, enc_view(&request), true);
+    const uint64_t first = get_le64(items.p + offsetof(struct guest_lease_item, nodeid));
+    const int r = cache_pass_as(k, GUEST_LEASE, first, enc_view(&request), true);
     if (r)
         return r;
     const struct bytes result = cache_result(k);

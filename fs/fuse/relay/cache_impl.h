@@ -48,12 +48,14 @@ bool lease_holds(const struct relay_cache *c, struct lease lease);
 bool cache_wants_leases(const struct relay_cache *c);
 /* Sends a GUEST_LEASE with n items. An item of ret is zero unless the node has found it. *ret_lease: for those that it
  * has leased. If the node was interrupted, the call has its reply afterwards. */
-NODISCARD int cache_ask_for_leases(struct cache_call *k, struct bytes items, unsigned n,
-                                   struct guest_lease_out *ret, struct lease *ret_lease);
+NODISCARD int cache_ask_for_leases(struct cache_call *k, enum guest_lease_subject subject,
+                                   struct bytes items, unsigned n, struct guest_lease_out *ret,
+                                   struct lease *ret_lease);
 /* Has the node answer the call. */
 NODISCARD int cache_pass(struct cache_call *k);
-/* The same with another opcode and other arguments. small: as in relay_ask. */
-NODISCARD int cache_pass_as(struct cache_call *k, uint32_t opcode, struct bytes in, bool small);
+/* The same with another request in its place. small: as in relay_ask. */
+NODISCARD int cache_pass_as(struct cache_call *k, uint32_t opcode, uint64_t nodeid, struct bytes in,
+                            bool small);
 /* What follows the header of the call's answer. Empty after an error. */
 struct bytes cache_result(const struct cache_call *k);
 /* Replaces the call's reply. Returns the room for n bytes of result. error: a positive errno, or 0. */
@@ -83,7 +85,8 @@ struct file_version {
     bool was_leased; /* the node has granted a lease, which may have expired since */
 };
 /* The present version of the call's file. It asks the node unless a lease holds, as cache_ask_for_leases does. */
-NODISCARD int file_version_get(struct cache_call *k, struct file_version *ret);
+NODISCARD int file_version_get(struct cache_call *k, enum guest_lease_subject subject,
+                               struct file_version *ret);
 
 /* --- readahead.c --- */
 

@@ -213,7 +213,7 @@ static int ask(struct cache_call *k, const struct directory *first, struct guest
     add_item(&q, first);
     if (cache_wants_leases(k->cache))
         add_renewals(&q, k->cache);
-    const int r = cache_ask_for_leases(k, enc_view(&q.items), q.n, out, &lease);
+    const int r = cache_ask_for_leases(k, GUEST_DIRECTORY, enc_view(&q.items), q.n, out, &lease);
     enc_finish(&q.items);
     if (r)
         return r;

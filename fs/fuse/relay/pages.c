@@ -137,7 +137,8 @@ bool pages_expire(struct pages *all, uint64_t now_ns)
 
 /* --- versions --- */
 
-int file_version_get(struct cache_call *k, struct file_version *ret)
+int file_version_get(struct cache_call *k, enum guest_lease_subject subject,
+                     struct file_version *ret)
 {
     struct pages *all = k->cache->pages;
     struct kept_file *f = use_file(all, k->head.nodeid);
@@ -151,14 +152,14 @@ int file_version_get(struct cache_call *k, struct file_version *ret)
     struct guest_lease_out out;
     struct lease lease;
     memcpy(item, &ids, sizeof(ids));
-    const int r = cache_ask_for_leases(k, bytes_of(item, sizeof(item)), 1, &out, &lease);
+    const int r = cache_ask_for_leases(k, subject, bytes_of(item, sizeof(item)), 1, &out, &lease);
     if (r)
         return r;
     *ret = (struct file_version){out.tag, out.attr.size, out.flags & GUEST_LEASED};
     if (!out.tag) /* the file may be unchanged all the same */
         return 0;
     f = use_file(all, k->head.nodeid);
-    if (f->version.tag != out.tag)
+    if (f->version.tag != out.tag || f->version.size != out.attr.size)
         drop_pages(all, f);
     f->version = *ret;
     f->lease = ret->was_leased ? lease : (struct lease){0};
@@ -224,7 +225,7 @@ int pages_read(struct cache_call *k)
     }
     if (tag && !has_pages(k, f))
         return fetch(k, tag);
-    const int r = file_version_get(k, &now);
+    const int r = file_version_get(k, GUEST_FILE, &now);
     if (r || k->reply)
         return r;
     f = use_file(k->cache->pages, k->head.nodeid);

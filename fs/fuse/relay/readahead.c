@@ -139,11 +139,11 @@ static bool window_covers(const struct cache_call *k, const struct stream *s)
 static int read_from_window(struct cache_call *k, struct stream *s)
 {
     struct file_version now;
-    const int r = file_version_get(k, &now);
+    const int r = file_version_get(k, GUEST_FILE, &now);
 
     if (r || k->reply)
         return r;
-    if (now.tag != s->version.tag) {
+    if (now.tag != s->version.tag || now.size != s->version.size) {
         end_run(k->cache->streams, s);
         return cache_pass(k);
     }
@@ -182,7 +182,7 @@ static int fetch_window(struct cache_call *k, struct stream *s, size_t size)
 
     wide.size = (uint32_t)size;
     all->bytes += size;
-    const int r = cache_pass_as(k, FUSE_READ, bytes_of(&wide, sizeof(wide)), false);
+    const int r = cache_pass_as(k, FUSE_READ, k->head.nodeid, bytes_of(&wide, sizeof(wide)), false);
     all->bytes -= size;
     const int error = relay_error_of(k->answer);
     const struct bytes data = cache_result(k);
@@ -210,7 +210,7 @@ static int read_from_node(struct cache_call *k, struct stream *s)
         end_run(k->cache->streams, s);
     drop_window(k->cache->streams, s);
     if (window_size(k, s) > 0 && !s->version.was_leased) {
-        const int r = file_version_get(k, &s->version);
+        const int r = file_version_get(k, GUEST_FILE_IF_LEASED, &s->version);
         if (r || k->reply)
             return r;
         if (!s->version.was_leased)

@@ -199,7 +199,7 @@ READING(such_a_write_is_gone_once_it_is_lost)
     check_range(PAGES, NEXT + PIECE, NEXT + 2 * PIECE);
 }
 
-READING(the_block_of_a_writer_that_has_died_before_its_commit_shows_when_the_lease_is_over)
+static void put_block_without_commit(void)
 {
     const uint32_t block = NEXT / FS_BLOCK;
     const unsigned shard =
@@ -209,6 +209,11 @@ READING(the_block_of_a_writer_that_has_died_before_its_commit_shows_when_the_lea
     memset(contents + NEXT, 'x', FS_BLOCK);
     txn_put(&t, KEY(key_block(shard, file, block)), bytes_of(contents + NEXT, FS_BLOCK));
     T_OK(volume_run(elsewhere, &t));
+}
+
+READING(the_block_of_a_writer_that_has_died_before_its_commit_shows_when_the_lease_is_over)
+{
+    put_block_without_commit();
     pass_time(GUEST_LEASE_NS);
     (void)check_read(reader, PAGES, NEXT, PIECE);
 }
@@ -341,6 +346,48 @@ OPENED(so_does_a_reader_that_gets_no_lease)
     messages = 0;
     check_range(READ, NEXT, NEXT + 400 * PIECE);
     assert_in_range(messages, 400, 420);
+}
+
+/* The node's requests to the cluster for one GUEST_LEASE. */
+static unsigned reads_for_lease(unsigned node, enum guest_lease_subject subject)
+{
+    struct kernel direct = kernel_of(&observer, "/home", nodes->mount);
+    const struct guest_lease_in in = {.wants_leases = true, .subject = subject};
+    const struct guest_lease_item item[2] = {{.nodeid = file}};
+    const unsigned before = fake_reads(servers[node].m.client);
+
+    direct.guests = servers[node].guests;
+    T_OK(ASK(&direct, GUEST_LEASE, file, &in, .data = bytes_of(item, sizeof(*item) + 1)));
+    kernel_end(&direct);
+    return fake_reads(servers[node].m.client) - before;
+}
+
+static void spoil_block_lease(void *arg UNUSED)
+{
+    pass_time(100 * MS);
+    put_block_without_commit();
+}
+
+OPENED(a_block_lease_that_has_failed_is_not_tried_again_for_100_times_as_long_as_it_took)
+{
+    fake_after_read(servers[1].m.client, spoil_block_lease, NULL);
+    assert_true(reads_for_lease(1, GUEST_FILE) > 0);
+    pass_time(9900 * MS);
+    assert_int_equal(reads_for_lease(1, GUEST_FILE), 0);
+    pass_time(100 * MS);
+    assert_true(reads_for_lease(1, GUEST_FILE) > 0);
+}
+
+READING(a_reader_that_can_get_no_lease_causes_no_block_lease)
+{
+    write_elsewhere(NEXT, 1);
+    assert_int_equal(reads_for_lease(1, GUEST_FILE_IF_LEASED), 0);
+}
+
+OPENED(a_node_does_not_search_for_a_file_that_is_not_open_there)
+{
+    (void)find(servers[2].m.v, FS_ROOT, "home");
+    assert_int_equal(reads_for_lease(2, GUEST_FILE), 0);
 }
 
 static void take_half_a_second(void)

@@ -68,6 +68,24 @@ static void restart_and_write(void *arg UNUSED)
     T_EVENTUALLY(result != PENDING || count(&node.guests->fenced) == 1);
 }
 
+static void restart_and_stat_root(void *flags)
+{
+    const struct guest_lease_in in = {.wants_leases = true};
+    const struct guest_lease_item item[2] = {{.nodeid = TOP}};
+
+    T_OK(ASK(&after, GUEST_LEASE, TOP, &in, .data = bytes_of(item, sizeof(*item) + 1)));
+    *(uint32_t *)flags = get_le32(answer_of(&after).p);
+}
+
+TEST_WITH(a_stat_of_the_root_overtakes_a_running_change_but_gets_no_lease, set_up, tear_down)
+{
+    uint32_t flags = 0;
+
+    fake_before_write(node.m.client, 1, restart_and_stat_root, &flags);
+    T_OK(k_chmod(&before, f, 0600));
+    assert_int_equal(flags, GUEST_FOUND);
+}
+
 TEST_WITH(a_running_write_does_not_overwrite_a_newer_one, set_up, tear_down)
 {
     fake_after_read(node.m.client, restart_and_write, NULL);

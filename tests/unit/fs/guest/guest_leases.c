@@ -172,14 +172,10 @@ LEASED(a_change_under_a_new_leader_shows_at_once)
     assert_int_equal(seen(b).mode & 0777, 0700);
 }
 
-LEASED(a_change_after_the_node_has_closed_its_volume_shows_at_once)
+LEASED(a_node_waits_for_its_leases_before_it_closes_its_volume)
 {
     guests_destroy(servers[1].guests);
-    mount_end(&servers[1].m);
-    servers[1].state = STOPPED;
-    chmod_elsewhere(b, 0700);
-    assert_int_equal(seen(b).mode & 0777, 0700);
-    servers[1].m = mount_on(observer.cluster);
+    assert_true(take_slept_ns() >= GUEST_LEASE_NS);
     T_OK(guests_create(servers[1].m.v, &servers[1].guests));
 }
 
@@ -338,10 +334,12 @@ LEASED(the_node_is_told_to_forget_only_the_lookups_that_it_has_counted)
 
 /* --- what a guest may learn --- */
 
+static uint32_t subject = GUEST_DIRECTORY;
+
 static struct guest_lease_out lease_of(struct kernel *k, bool renews, uint64_t nodeid,
                                        uint64_t parent, const char *name)
 {
-    const struct guest_lease_in in = {.wants_leases = true};
+    const struct guest_lease_in in = {.wants_leases = true, .subject = subject};
     const struct guest_lease_item top = {.nodeid = TOP}, item = {nodeid, parent};
     struct enc items CLEANUP(enc_finish) = {0};
     struct guest_lease_out out;
@@ -352,7 +350,7 @@ static struct guest_lease_out lease_of(struct kernel *k, bool renews, uint64_t n
     }
     enc_raw(&items, &item, sizeof(item));
     enc_raw(&items, name, strlen(name) + 1);
-    T_OK(ASK(k, GUEST_LEASE, TOP, &in, .data = enc_view(&items)));
+    T_OK(ASK(k, GUEST_LEASE, renews ? TOP : nodeid, &in, .data = enc_view(&items)));
     memcpy(&out, answer_of(k).p + answer_of(k).n - sizeof(out), sizeof(out));
     return out;
 }
@@ -382,6 +380,9 @@ TEST(nor_of_a_file_that_it_has_not_opened)
     const fs_ino file = make_file(n.m.v, n.ann_ino, "f");
 
     assert_int_equal(k_lookup(&n.ann, TOP, "f"), file);
+    subject = GUEST_FILE;
+    assert_tells_nothing(&n.ann, file, 0, "");
+    subject = GUEST_DIRECTORY;
     assert_tells_nothing(&n.ann, file, 0, "");
     node_end(&n);
 }
