@@ -8,11 +8,15 @@
 #include "fs/core/core.h"
 #include "fs/schema/schema.h"
 
-/* A reader waits for a block lease, and a writer for its recall in each shard. So after one has failed or was
- * recalled, the file gets no further one for so many times as long as the attempt took. */
+/* A reader waits for a block lease, and a writer for its recall in each shard. So an attempt that fails, or
+ * replaces a recalled one, is charged so many times as long as it took. The next may follow at once, since a shard that
+ * has moved fails the first; the one after that waits until the charge is over. */
 #define PAUSE_FACTOR   100
 #define ATTEMPT_MAX_NS UINT64_C(600000000)
-#define RIVAL_MS       20 /* a reader waits so long for another one's attempt */
+
+#define RETRY_NS   UINT64_C(10000000)
+#define RETRIES_NS UINT64_C(50000000)
+#define RIVAL_MS   100 /* a reader waits so long for another one's attempt */
 
 struct tagged_file {
     fs_ino ino;
@@ -21,6 +25,7 @@ struct tagged_file {
     uint64_t data_version;
     struct block_lease *blocks; /* or NULL */
     uint64_t paused_until_ns;   /* it gets no block lease before then */
+    uint64_t charged_until_ns;
 };
 
 struct content_tags {
@@ -32,6 +37,20 @@ struct content_tags {
     pthread_cond_t leased;
     uint64_t last_tag;
 };
+
+/* A group promises nothing until the volume listens to it, which the first request only sets in motion. */
+static struct block_lease *ask_groups(struct volume *v, const struct volume_attr *a)
+{
+    const uint64_t until_ns = clock_boot_ns() + RETRIES_NS;
+    const struct timespec pause = clock_timespec(RETRY_NS);
+
+    for (;;) {
+        struct block_lease *blocks = block_lease_create(v, a->ino, a->size);
+        if (blocks || clock_boot_ns() + RETRY_NS > until_ns)
+            return blocks;
+        (void)nanosleep(&pause, NULL);
+    }
+}
 
 /* --- with the lock held --- */
 
@@ -87,7 +106,7 @@ static void lease_blocks(struct content_tags *t, const struct volume_attr *a)
 
     g_hash_table_add(t->leasing, (void *)&a->ino);
     pthread_mutex_unlock(&t->lock);
-    struct block_lease *blocks = block_lease_create(t->volume, a->ino, a->size);
+    struct block_lease *blocks = ask_groups(t->volume, a);
     pthread_mutex_lock(&t->lock);
     g_hash_table_remove(t->leasing, &a->ino);
     pthread_cond_broadcast(&t->leased);
@@ -98,8 +117,11 @@ static void lease_blocks(struct content_tags *t, const struct volume_attr *a)
         block_lease_destroy(blocks);
         return;
     }
-    if (!blocks || f->blocks)
-        f->paused_until_ns = now_ns + PAUSE_FACTOR * MIN(now_ns - began_ns, ATTEMPT_MAX_NS);
+    if (!blocks || f->blocks) {
+        f->paused_until_ns = f->charged_until_ns;
+        f->charged_until_ns = MAX(now_ns, f->charged_until_ns) +
+                              PAUSE_FACTOR * MIN(now_ns - began_ns, ATTEMPT_MAX_NS);
+    }
     if (blocks)
         set_tag(t, f, a, blocks);
 }
@@ -129,12 +151,13 @@ uint64_t content_tag_get(struct content_tags *t, fs_ino ino, struct volume_attr 
         return 0;
     pthread_mutex_lock(&t->lock);
     /* The kernel fetches several parts of a mapping at once. */
+    const bool has_rival = g_hash_table_contains(t->leasing, &ino);
     const uint64_t until_ns = clock_deadline(RIVAL_MS);
     while (g_hash_table_contains(t->leasing, &ino) &&
            cond_wait_until(&t->leased, &t->lock, until_ns))
         ;
     struct tagged_file *f = use_file(t, ino);
-    const bool is_due = !g_hash_table_contains(t->leasing, &ino) && !is_current(t, f, &valid.attr);
+    const bool is_due = !has_rival && !is_current(t, f, &valid.attr);
     if (is_due && !needs_block_lease(&valid.attr))
         set_tag(t, f, &valid.attr, NULL);
     else if (is_due && f->paused_until_ns <= clock_boot_ns())

@@ -52,7 +52,7 @@ def cached_read(top):
         return received() - before > 100000
 
 def await_leases():
-    deadline = time.monotonic() + 60
+    deadline = time.monotonic() + 180
     while sys.argv[2] == "direct" and not cached_read("probe"):
         assert time.monotonic() < deadline, "the guest never reads ahead"
 

@@ -168,6 +168,9 @@ int cache_ask_for_leases(struct cache_call *k, enum guest_lease_subject subject,
         memcpy(ret, result.p, result.n);
     else
         memset(ret, 0, n * sizeof(*ret));
+    /* A mount may return to a node. What it has fetched from another in between must not pass under the old tag. */
+    if (ret->tag)
+        ret->tag = arrivals == c->nodes->arrivals ? (ret->tag + (arrivals << 1)) | 1 : 0;
     if (error != EINTR)
         drop_reply(k);
     *ret_lease = lease;

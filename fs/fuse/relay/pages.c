@@ -155,7 +155,7 @@ int file_version_get(struct cache_call *k, enum guest_lease_subject subject,
     const int r = cache_ask_for_leases(k, subject, bytes_of(item, sizeof(item)), 1, &out, &lease);
     if (r)
         return r;
-    *ret = (struct file_version){out.tag, out.attr.size, out.flags & GUEST_LEASED};
+    *ret = (struct file_version){out.tag, out.attr.size, out.tag && (out.flags & GUEST_LEASED)};
     if (!out.tag) /* the file may be unchanged all the same */
         return 0;
     f = use_file(all, k->head.nodeid);
@@ -229,9 +229,12 @@ int pages_read(struct cache_call *k)
     if (r || k->reply)
         return r;
     f = use_file(k->cache->pages, k->head.nodeid);
-    const bool has_failed = !now.tag || (tag && tag != now.tag);
-    f->skips = has_failed ? f->next_skips : 0;
-    f->next_skips = has_failed ? MIN(2 * f->next_skips + 1, SKIPS_MAX) : 0;
+    if (now.tag && (!tag || tag == now.tag)) {
+        f->skips = f->next_skips = 0;
+    } else if (f->skips == 0) { /* concurrent READs fail together */
+        f->skips = f->next_skips;
+        f->next_skips = MIN(2 * f->next_skips + 1, SKIPS_MAX);
+    }
     if (!now.tag || now.tag != f->version.tag || !has_pages(k, f))
         return fetch(k, now.tag);
     reply_with_pages(k, f);

@@ -38,6 +38,18 @@ static void write_elsewhere(uint64_t offset, size_t n)
     volume_file_close(to);
 }
 
+static void put_block_without_commit(void)
+{
+    const uint32_t block = NEXT / FS_BLOCK;
+    const unsigned shard =
+        schema_block_shard(content_of(elsewhere, file), block, elsewhere->shards);
+    struct txn t CLEANUP(txn_finish) = {0};
+
+    memset(contents + NEXT, 'x', FS_BLOCK);
+    txn_put(&t, KEY(key_block(shard, file, block)), bytes_of(contents + NEXT, FS_BLOCK));
+    T_OK(volume_run(elsewhere, &t));
+}
+
 static int ask_read(uint64_t handle, enum how how, uint64_t offset, size_t n)
 {
     const struct fuse_read_in in = {.fh = handle,
@@ -127,6 +139,20 @@ OPENED(a_programs_second_start_fetches_no_page_again)
     assert_in_range(received, 1, 1000);
 }
 
+static void spoil_one_request(void *arg UNUSED)
+{
+    put_block_without_commit();
+}
+
+OPENED(pages_are_kept_although_the_nodes_first_request_for_promises_fails)
+{
+    fake_after_read(servers[1].m.client, spoil_one_request, NULL);
+    check_range(PAGES, 0, PIECE);
+    messages = 0;
+    check_range(PAGES, 0, PIECE);
+    assert_int_equal(messages, 0);
+}
+
 OPENED(pages_are_freed_when_they_have_been_unused_for_ten_minutes)
 {
     check_range(PAGES, 0, PIECE);
@@ -199,18 +225,6 @@ READING(such_a_write_is_gone_once_it_is_lost)
     check_range(PAGES, NEXT + PIECE, NEXT + 2 * PIECE);
 }
 
-static void put_block_without_commit(void)
-{
-    const uint32_t block = NEXT / FS_BLOCK;
-    const unsigned shard =
-        schema_block_shard(content_of(elsewhere, file), block, elsewhere->shards);
-    struct txn t CLEANUP(txn_finish) = {0};
-
-    memset(contents + NEXT, 'x', FS_BLOCK);
-    txn_put(&t, KEY(key_block(shard, file, block)), bytes_of(contents + NEXT, FS_BLOCK));
-    T_OK(volume_run(elsewhere, &t));
-}
-
 READING(the_block_of_a_writer_that_has_died_before_its_commit_shows_when_the_lease_is_over)
 {
     put_block_without_commit();
@@ -224,6 +238,22 @@ READING(a_change_shows_after_a_failover)
     write_elsewhere(NEXT, PIECE);
     check_next();
     check_next();
+}
+
+READING(a_write_that_another_node_has_lost_is_gone_after_a_return_to_the_first)
+{
+    struct volume_file *neighbour = open_file(servers[2].m.v, file, O_WRONLY);
+
+    put_many(neighbour, 'x', PIECE, 0);
+    servers[1].state = servers[3].state = HIDDEN;
+    T_OK(ask_read(reader, PAGES, 0, PIECE));
+    assert_int_equal(answer_of(&program).p[0], 'x');
+    servers[1].state = UP;
+    servers[2].state = HIDDEN;
+    pass_time(GUEST_LEASE_NS);
+    check_range(PAGES, 0, PIECE);
+    check_range(PAGES, 0, PIECE);
+    volume_file_close(neighbour);
 }
 
 READING(the_mounts_own_write_shows_at_once_and_does_not_wait)
@@ -368,11 +398,13 @@ static void spoil_block_lease(void *arg UNUSED)
     put_block_without_commit();
 }
 
-OPENED(a_block_lease_that_has_failed_is_not_tried_again_for_100_times_as_long_as_it_took)
+OPENED(a_block_lease_that_keeps_failing_takes_a_hundredth_of_the_time)
 {
-    fake_after_read(servers[1].m.client, spoil_block_lease, NULL);
-    assert_true(reads_for_lease(1, GUEST_FILE) > 0);
-    pass_time(9900 * MS);
+    for (unsigned i = 0; i < 2; i++) {
+        fake_after_read(servers[1].m.client, spoil_block_lease, NULL);
+        assert_true(reads_for_lease(1, GUEST_FILE) > 0);
+    }
+    pass_time(9800 * MS);
     assert_int_equal(reads_for_lease(1, GUEST_FILE), 0);
     pass_time(100 * MS);
     assert_true(reads_for_lease(1, GUEST_FILE) > 0);

@@ -55,10 +55,11 @@ static void chmod_elsewhere(fs_ino ino, uint32_t mode)
                         &now));
 }
 
-/* The node's renewals have a limit in real time, so a busy machine may need more than one walk. */
 static void lease_path(void)
 {
-    T_EVENTUALLY(messages_of_walk() == 0);
+    (void)messages_of_walk(); /* learns the names */
+    (void)messages_of_walk();
+    assert_int_equal(messages_of_walk(), 0);
     (void)take_slept_ns();
 }
 
@@ -407,20 +408,33 @@ TEST(nor_a_name_in_a_directory_that_its_user_may_not_search)
     node_end(&n);
 }
 
-TEST(a_request_with_too_many_items_or_a_bad_name_is_refused)
+/* So many items that name the root, the last of which lacks `cut` bytes. */
+static int ask_items(struct kernel *k, uint64_t nodeid, unsigned n, const char *name, size_t cut)
+{
+    const struct guest_lease_in in = {.subject = subject};
+    const struct guest_lease_item item = {.nodeid = TOP, .parent = TOP};
+    struct enc items CLEANUP(enc_finish) = {0};
+
+    for (unsigned i = 0; i < n; i++) {
+        enc_raw(&items, &item, sizeof(item));
+        enc_raw(&items, name, strlen(name) + 1);
+    }
+    return ASK(k, GUEST_LEASE, nodeid, &in, .data = bytes_of(items.p, items.n - cut));
+}
+
+TEST(a_malformed_request_is_refused)
 {
     struct node n = node_begin();
-    const struct guest_lease_in in = {0};
-    const uint8_t zeros[(GUEST_LEASES_MAX + 1) * (sizeof(struct guest_lease_item) + 1)] = {0};
-    const struct {
-        struct guest_lease_item ids;
-        char name[8];
-    } dots = {{TOP, TOP}, ".."};
 
-    T_ERRNO(EINVAL, ASK(&n.ann, GUEST_LEASE, TOP, &in, .data = bytes_of(zeros, sizeof(zeros))));
-    T_ERRNO(EINVAL, ASK(&n.ann, GUEST_LEASE, TOP, &in, .data = bytes_of(zeros, sizeof(dots.ids))));
-    T_ERRNO(EINVAL,
-            ASK(&n.ann, GUEST_LEASE, TOP, &in, .data = bytes_of(&dots, sizeof(dots.ids) + 3)));
+    T_OK(ask_items(&n.ann, TOP, GUEST_LEASES_MAX, "d", 0));
+    T_ERRNO(EINVAL, ask_items(&n.ann, TOP, GUEST_LEASES_MAX + 1, "d", 0));
+    T_ERRNO(EINVAL, ask_items(&n.ann, TOP, 0, "d", 0));
+    T_ERRNO(EINVAL, ask_items(&n.ann, TOP, 1, "d", 1));
+    T_ERRNO(EINVAL, ask_items(&n.ann, TOP, 1, "..", 0));
+    T_ERRNO(EINVAL, ask_items(&n.ann, n.ann_ino, 1, "d", 0));
+    subject = GUEST_FILE_IF_LEASED + 1;
+    T_ERRNO(EINVAL, ask_items(&n.ann, TOP, 1, "d", 0));
+    subject = GUEST_DIRECTORY;
     node_end(&n);
 }
 

@@ -1,27 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/unit/fs/guest/lease_clock.h"
 
-#include <unistd.h>
+#include <stdatomic.h>
 
 static _Atomic uint64_t now_ns = 1000000 * MS;
-static uint64_t slept_ns;
+static _Atomic uint64_t slept_ns;
 
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's names */
 uint64_t __wrap_clock_boot_ns(void);
 int __wrap_nanosleep(const struct timespec *duration, struct timespec *rest);
-int __real_nanosleep(const struct timespec *duration, struct timespec *rest);
 
 uint64_t __wrap_clock_boot_ns(void)
 {
     return now_ns;
 }
 
-int __wrap_nanosleep(const struct timespec *duration, struct timespec *rest)
+int __wrap_nanosleep(const struct timespec *duration, struct timespec *rest UNUSED)
 {
     const uint64_t ns = (uint64_t)duration->tv_sec * 1000 * MS + (uint64_t)duration->tv_nsec;
 
-    if (gettid() != getpid())
-        return __real_nanosleep(duration, rest);
     slept_ns += ns;
     now_ns += ns;
     return 0;
@@ -35,8 +32,5 @@ void pass_time(uint64_t ns)
 
 uint64_t take_slept_ns(void)
 {
-    const uint64_t ns = slept_ns;
-
-    slept_ns = 0;
-    return ns;
+    return atomic_exchange(&slept_ns, 0);
 }
