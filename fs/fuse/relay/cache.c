@@ -83,7 +83,7 @@ uint8_t *cache_reply(struct cache_call *k, int error, size_t n)
 
     drop_reply(k);
     k->reply = buf_alloc(out.len);
-    k->answer = buf_bytes(k->reply);
+    k->answer = bytes_of(k->reply->data, out.len);
     memcpy(k->reply->data, &out, sizeof(out));
     return k->reply->data + sizeof(out);
 }
@@ -164,7 +164,7 @@ int cache_ask_for_leases(struct cache_call *k, enum guest_lease_subject subject,
     c->is_far = clock_boot_ns() - sent_ns >= GUEST_LEASE_NS;
     if (error == ENOSYS)
         c->old_node = arrivals;
-    if (result.n == n * sizeof(*ret))
+    if (result.n > 0 && result.n == n * sizeof(*ret))
         memcpy(ret, result.p, result.n);
     else
         memset(ret, 0, n * sizeof(*ret));
