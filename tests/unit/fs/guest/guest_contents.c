@@ -410,6 +410,16 @@ OPENED(a_block_lease_that_keeps_failing_takes_a_hundredth_of_the_time)
     assert_true(reads_for_lease(1, GUEST_FILE) > 0);
 }
 
+OPENED(after_a_failed_attempt_no_reader_waits_for_retries)
+{
+    fake_after_read(servers[1].m.client, spoil_block_lease, NULL);
+    (void)reads_for_lease(1, GUEST_FILE);
+    (void)take_slept_ns();
+    fake_after_read(servers[1].m.client, spoil_one_request, NULL);
+    assert_true(reads_for_lease(1, GUEST_FILE) > 0);
+    assert_int_equal(take_slept_ns(), 0);
+}
+
 READING(a_reader_that_can_get_no_lease_causes_no_block_lease)
 {
     write_elsewhere(NEXT, 1);
