@@ -35,13 +35,14 @@ struct content_tags {
     GQueue lru;           /* the same, most recently used first */
     GHashTable *leasing;  /* the inodes for which a thread is asking for a block lease */
     pthread_cond_t leased;
+    uint64_t no_retries_until_ns;
     uint64_t last_tag;
 };
 
 /* A group promises nothing until the volume listens to it, which the first request only sets in motion. */
-static struct block_lease *ask_groups(struct volume *v, const struct volume_attr *a)
+static struct block_lease *ask_groups(struct volume *v, const struct volume_attr *a,
+                                      uint64_t until_ns)
 {
-    const uint64_t until_ns = clock_boot_ns() + RETRIES_NS;
     const struct timespec pause = clock_timespec(RETRY_NS);
 
     for (;;) {
@@ -103,16 +104,19 @@ static void set_tag(struct content_tags *t, struct tagged_file *f, const struct 
 static void lease_blocks(struct content_tags *t, const struct volume_attr *a)
 {
     const uint64_t began_ns = clock_boot_ns();
+    const bool retries = t->no_retries_until_ns <= began_ns;
 
     g_hash_table_add(t->leasing, (void *)&a->ino);
     pthread_mutex_unlock(&t->lock);
-    struct block_lease *blocks = ask_groups(t->volume, a);
+    struct block_lease *blocks = ask_groups(t->volume, a, retries ? began_ns + RETRIES_NS : 0);
     pthread_mutex_lock(&t->lock);
     g_hash_table_remove(t->leasing, &a->ino);
     pthread_cond_broadcast(&t->leased);
 
     struct tagged_file *f = use_file(t, a->ino);
     const uint64_t now_ns = clock_boot_ns();
+    if (retries && !blocks) /* a group that refuses promises would delay each of its files */
+        t->no_retries_until_ns = now_ns + PAUSE_FACTOR * RETRIES_NS;
     if (is_current(t, f, a)) { /* the old one had only expired */
         block_lease_destroy(blocks);
         return;

@@ -25,5 +25,6 @@ void content_tags_destroy(struct content_tags *t);
  * request. */
 uint64_t content_tag_find(struct content_tags *t, fs_ino ino, struct volume_attr *ret);
 /* The same, but it tries to make one. For a file above 128 KiB that asks the groups which hold its blocks; it
- * gives up on one that is silent for 0.1 s. */
+ * gives up on one that is silent for 0.1 s, and may repeat a refused request for 50 ms. If another thread is asking for
+ * this file, it waits up to 0.1 s for that instead. */
 uint64_t content_tag_get(struct content_tags *t, fs_ino ino, struct volume_attr *ret);

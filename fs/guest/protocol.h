@@ -251,8 +251,8 @@ enum guest_lease_flags {
 struct guest_lease_out {
     uint32_t flags;
     uint32_t padding;
-    /* Of a regular file; never 0. If two replies have the same tag, each READ between them has
-     * returned the present contents. */
+    /* Of a regular file; never 0. If two replies have the same tag, each READ at this node
+     * between them has returned the present contents. */
     uint64_t tag;
     struct fuse_attr attr;
 };

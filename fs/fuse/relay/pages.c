@@ -231,7 +231,7 @@ int pages_read(struct cache_call *k)
     f = use_file(k->cache->pages, k->head.nodeid);
     if (now.tag && (!tag || tag == now.tag)) {
         f->skips = f->next_skips = 0;
-    } else if (f->skips == 0) { /* concurrent READs fail together */
+    } else if (f->skips == 0) { /* or concurrent READs would drive it to the limit at once */
         f->skips = f->next_skips;
         f->next_skips = MIN(2 * f->next_skips + 1, SKIPS_MAX);
     }
