@@ -1,42 +1,56 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# sort.sh - sorting as a job on raftfs, beside sort(1) with two threads over the same lines. Prints, asserts
+# sort.sh - sorting as a job on a private store, beside sort(1) with two threads and DuckDB. Prints, asserts
 # nothing but that the results are the same.
 #
-#   sh tests/bench/sort.sh [MIB] [ROUNDS]     default 1000 1; an embedded store of one replica
+#   sh tests/bench/sort.sh [MIB] [ROUNDS]     default 500 3; job_times.sh explains SYSTEMS and the columns
 #
-# Once by a column of numbers, and once as in the paper on MapReduce: records of 100 bytes by their first
-# ten, in partitions that are ranges. sort(1) reads and writes a local disk.
+#   SORTS=bytes      only that: `bytes` sorts records of 100 bytes by their first ten, as in the paper on MapReduce;
+#                    `number` sorts them by a column of numbers
+#   DUCKDB=PROGRAM   default: duckdb on PATH; without it, or with DUCKDB=none, its rows are skipped
+#
+# The two programs read and write a local disk, and sync their result, as a job does. DuckDB need not keep the order
+# of records with equal keys.
 . "$(dirname "$0")/../lib/bench.sh"
-mib=${1:-1000} rounds=${2:-1}
+# shellcheck source=job_times.sh
+. "$top/tests/bench/job_times.sh"
+mib=${1:-500} rounds=${2:-3}
+duckdb=$(command -v "${DUCKDB:-duckdb}")
 LC_ALL=C
 export LC_ALL
-embedded_mount mnt || fail "mount"
 awk -v n="$((mib * 1048576 / 100))" 'BEGIN {
     srand(1)
     while (n--) printf "%05x%05x %010d %077d\n", rand() * 1048576, rand() * 1048576, rand() * 1e9, n
 }' >in
-cp in mnt/in || fail "copy"
 
-took() { printf '%s\t%s\n' "$1" "$(since "$2")" | tee -a times; }
-compare() { # NAME WHAT SORT-OPTIONS
-    begin=$(now)
-    # shellcheck disable=SC2086
-    sort -s --parallel=2 -S 1G $3 in >want
-    took "sort $2" "$begin"
-    printf 'input: /in\nsep: SPACE\nreduce: @sort %s\n' "$3" >"$1.job"
-    begin=$(now)
-    cp "$1.job" mnt/jobs/ && read -r end _ <"mnt/jobs/$1/wait"
-    took "a job $2" "$begin"
-    same "$end" "done" "the end of $1"
-    cat "mnt/jobs/$1/out/"part-* | cmp - want || fail "$1: another order than that of sort"
+describe() { # SORT; sets the key for each program, and its field
+    case $1 in
+    bytes) option=-k1.1,1.10 expression=a field=1 ;;
+    number) option=-k2,2n expression=b::bigint field=2 ;;
+    *) fail "unknown sort: $1" ;;
+    esac
+}
+run_sort() { sort -s --parallel=2 -S 1G "$option" in >want && sync want; }
+run_duckdb() {
+    "$duckdb" -c "copy (from read_csv('in', delim = ' ', header = false, all_varchar = true, names = [a, b, c])
+        order by $expression) to 'answer' (delim ' ', header false)" && sync answer
+}
+keys_of() { cut -d ' ' -f "$field" "$1" | cksum; }
+sort_in_store() {
+    cp in mnt/in || fail "copy"
+    printf 'input: /in\nsep: SPACE\nreduce: @sort %s\n' "$option" >sort.job
+    timed "by $by: a job, $system" run_job sort
+    cat mnt/jobs/sort/out/part-* | cmp - want || fail "$system: another order than that of sort"
 }
 
-for round in $(seq "$rounds"); do
-    compare "number$round" 'by a number' '-k2,2n'
-    compare "bytes$round" 'by ten bytes' '-k1.1,1.10'
+for by in ${SORTS:-bytes number}; do
+    describe "$by"
+    timed "by $by: sort" run_sort
+    for _ in $(seq "$rounds"); do
+        each_store sort_in_store
+        [ -z "$duckdb" ] || timed "by $by: DuckDB" run_duckdb
+    done
+    [ -z "$duckdb" ] || same "$(keys_of answer)" "$(keys_of want)" "the keys in the answer of DuckDB"
 done
-say "medians of $rounds, $mib MiB"
-cut -f 1 times | sort -u | while read -r name; do
-    printf '%s\t%.2f s\n' "$name" "$(awk -F '\t' -v n="$name" '$1 == n { print $2 }' times | median)"
-done
+say "medians of $rounds, $mib MiB; sort has run once"
+print_medians
