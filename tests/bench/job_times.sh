@@ -38,6 +38,8 @@ timed() {
     row=$1
     shift
     sync
+    # A virtual machine pays extra for pages that were long free.
+    dd if=/dev/zero of=/dev/null bs=1200M count=1 iflag=fullblock status=none
     sample_memory >memory &
     sampler=$! busy=$(busy_seconds) begin=$(now)
     "$@" || fail "$row"
