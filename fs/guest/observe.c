@@ -22,7 +22,7 @@ void observe_call(const struct op *r, int rc, size_t answer_bytes)
         .uid = knows_user ? r->who.uid : ACTIVITY_NO_UID,
         .pid = pid_of(r),
         .command = r->observer->command,
-        .calls = 1,
+        .calls = 1 + (opcode == GUEST_LEASE && rc == 0 ? r->in.lease.cached_calls : 0),
         .read = opcode == FUSE_READ ? answer_bytes : 0,
         .written = opcode == FUSE_WRITE && rc == 0 ? r->data.n : 0,
     };

@@ -233,8 +233,10 @@ enum guest_lease_subject {
     GUEST_FILE_IF_LEASED /* .. and whose tag, which is costly to make, is of no use without a lease */
 };
 struct guest_lease_in {
-    uint32_t wants_leases; /* else the reply only tells the present state */
-    uint32_t subject;      /* of the first item */
+    uint16_t wants_leases; /* else the reply only tells the present state */
+    uint16_t
+        cached_calls; /* of this thread, that the mount has answered since its last GUEST_LEASE */
+    uint32_t subject; /* of the first item */
 };
 /* A NUL-terminated name follows, which is empty if `parent` is 0. */
 struct guest_lease_item {

@@ -44,6 +44,17 @@ wait_for 60 prints_row || fail "the table: $(cat table)"
 cat table
 kill $ordinary $guest $reader
 
+say "calls that a guest answers from its cache"
+mkdir mnt/home/dir || fail "mkdir"
+# Each round is 100 stats of two calls or more. It takes a few messages, or 200 while the node grants no leases.
+python3 -c 'import os, threading
+while not threading.Event().wait(0.5):
+    for _ in range(100): os.stat("guest/dir")' &
+walker=$!
+kill_at_end $walker
+expect_row ".guest and .pid == $walker and .calls >= 500"
+kill $walker
+
 say "a job"
 printf 'input: /words\nmap: @words\nreduce: @count\n' >mnt/jobs/wc.job || fail "submit"
 expect_row '.machine == "n1:jobs" and .user == "root" and .command == "wc" and .read_bytes > 0'

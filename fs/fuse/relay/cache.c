@@ -88,6 +88,16 @@ uint8_t *cache_reply(struct cache_call *k, int error, size_t n)
     return k->reply->data + sizeof(out);
 }
 
+static uint16_t *cached_calls_of(const struct cache_call *k)
+{
+    struct relay_cache *c = k->cache;
+    struct cached_calls *entry = &c->cached_calls[k->head.pid % ARRAY_LEN(c->cached_calls)];
+
+    if (entry->thread != k->head.pid)
+        *entry = (struct cached_calls){.thread = k->head.pid};
+    return &entry->count;
+}
+
 /* --- asking the node --- */
 
 int cache_pass(struct cache_call *k)
@@ -95,6 +105,7 @@ int cache_pass(struct cache_call *k)
     struct relay_cache *c = k->cache;
 
     drop_reply(k);
+    k->has_asked = true;
     pthread_mutex_unlock(&c->lock);
     const int r = relay_nodes_ask(c->nodes, k->ask, &k->reply, &k->answer);
     pthread_mutex_lock(&c->lock);
@@ -148,11 +159,14 @@ int cache_ask_for_leases(struct cache_call *k, enum guest_lease_subject subject,
                          unsigned n, struct guest_lease_out *ret, struct lease *ret_lease)
 {
     struct relay_cache *c = k->cache;
-    const struct guest_lease_in in = {.wants_leases = cache_wants_leases(c), .subject = subject};
+    uint16_t *cached_calls = cached_calls_of(k);
+    const struct guest_lease_in in = {
+        .wants_leases = cache_wants_leases(c), .cached_calls = *cached_calls, .subject = subject};
     const uint64_t sent_ns = clock_boot_ns(), arrivals = c->nodes->arrivals;
     const struct lease lease = {c->epoch, in.wants_leases ? sent_ns + GUEST_LEASE_NS : 0};
     struct enc request CLEANUP(enc_finish) = {0};
 
+    *cached_calls = 0;
     enc_raw(&request, &in, sizeof(in));
     enc_raw(&request, items.p, items.n);
     const uint64_t first = get_le64(items.p + offsetof(struct guest_lease_item, nodeid));
@@ -246,6 +260,8 @@ int relay_cache_ask(struct relay_cache *c, struct relay_ask *a, bool only_reads,
     k.arguments = a->body + RELAY_HEAD + sizeof(k.head);
     pthread_mutex_lock(&c->lock);
     const int r = serve(&k, only_reads);
+    if (!k.has_asked && *cached_calls_of(&k) < UINT16_MAX)
+        ++*cached_calls_of(&k);
     pthread_mutex_unlock(&c->lock);
     if (r == 0) {
         *ret = TAKE(k.reply);

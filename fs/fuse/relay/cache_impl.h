@@ -28,6 +28,11 @@ struct relay_cache {
     struct directories *directories;
     struct pages *pages;
     struct streams *streams;
+    /* For `raftfsctl top`. A thread's next GUEST_LEASE reports its count, unless another has taken its place. */
+    struct cached_calls {
+        uint32_t thread;
+        uint16_t count;
+    } cached_calls[64];
 };
 
 /* A request and its reply. */
@@ -39,6 +44,7 @@ struct cache_call {
     struct fuse_read_in read; /* a copy of those of a READ */
     struct buf *reply;        /* NULL: it has none yet */
     struct bytes answer;      /* in `reply` */
+    bool has_asked;           /* the node */
 };
 
 /* --- cache.c --- */
