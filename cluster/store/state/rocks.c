@@ -116,18 +116,22 @@ static void set_memory(rocksdb_options_t *o)
     rocksdb_options_set_target_file_size_base(o, MIB(4));
     rocksdb_options_set_max_bytes_for_level_base(o, MIB(32));
     rocksdb_options_set_level_compaction_dynamic_level_bytes(o, 1);
+    /* The collector sees to level 0 long before this, and more cheaply (find_garbage.c). */
+    rocksdb_options_set_level0_file_num_compaction_trigger(o, ROCKS_L0_COMPACT);
+    /* A filter of 160 KiB saves most gets the search of the memtable, which takes as long as that of a table. */
+    rocksdb_options_set_memtable_prefix_bloom_size_ratio(o, 0.005);
     rocksdb_options_set_max_background_jobs(o, 2);
     rocksdb_options_set_bytes_per_sync(o, MIB(1));
 }
 
-/* Closing must not wait for a flush (node.h: shutdown and crash are one path). The C API has no
- * setter. */
-static rocksdb_options_t *without_closing_flush(rocksdb_options_t *o)
+/* What the C API has no setter for. Closing must not wait for a flush (node.h: shutdown and crash are one path). */
+static rocksdb_options_t *with_named_options(rocksdb_options_t *o)
 {
     rocksdb_options_t *ret = rocksdb_options_create();
     char *text = NULL;
-    rocksdb_get_options_from_string(o, "avoid_flush_during_shutdown=true", ret, &text);
-    ASSERT(!text); /* RocksDB's own name of its own option */
+    rocksdb_get_options_from_string(
+        o, "avoid_flush_during_shutdown=true; memtable_whole_key_filtering=true", ret, &text);
+    ASSERT(!text); /* RocksDB's own names of its own options */
     rocksdb_options_destroy(o);
     return ret;
 }
@@ -158,7 +162,7 @@ rocksdb_options_t *rocks_options(void)
     /* On ext4, an allocation that fails keeps what it got. The default of 4 MiB would so take the
      * little space in which a store has to open on a full disk. */
     rocksdb_options_set_manifest_preallocation_size(o, KIB(64));
-    return without_closing_flush(o);
+    return with_named_options(o);
 }
 
 /* --- settings by size ------------------------------------------------------------------------- */

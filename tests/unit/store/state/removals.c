@@ -131,6 +131,43 @@ TEST(small_flushes_do_not_rewrite_the_next_level)
     s->ops->close(s);
 }
 
+TEST(nor_do_they_if_ten_come_between_two_turns_of_the_collector)
+{
+    struct store *s = with_items();
+    const uint64_t before = bytes_written();
+    for (unsigned i = 1; i <= 30; i++) {
+        write_row(s, STORE_PUT, i, 1, BYTES_NONE);
+        write_row(s, STORE_PUT, ITEMS - i, 1, BYTES_NONE);
+        T_OK(flush(s));
+        if (i % 10 == 0)
+            s->ops->collect(s, GIB(1));
+    }
+    assert_in_range(bytes_written() - before, 0, STORE_BYTES / 100);
+    s->ops->close(s);
+}
+
+static unsigned count_tables(const char *dir)
+{
+    g_autoptr(GDir) listing = g_dir_open(dir, 0, NULL);
+    unsigned n = 0;
+    for (const char *name; (name = g_dir_read_name(listing)) != NULL;)
+        n += g_str_has_suffix(name, ".sst");
+    return n;
+}
+
+TEST(four_flushes_that_are_cheap_to_move_down_become_one_table)
+{
+    const char *dir = t_path(t_tmpdir(), "store");
+    struct store *s = open_store(dir);
+    for (unsigned i = 0; i < 4; i++) {
+        write_row(s, STORE_PUT, i, 1, BYTES_NONE);
+        write_row(s, STORE_PUT, ITEMS - i, 1, BYTES_NONE);
+        settle(s);
+    }
+    T_EVENTUALLY(count_tables(dir) == 1);
+    s->ops->close(s);
+}
+
 /* -1: the row is absent. */
 static int size_of(struct store *s, struct store_view *view, unsigned item)
 {
