@@ -13,6 +13,14 @@ uint8_t *enc_more(struct enc *e, size_t n)
     return enc_room(e, n);
 }
 
+void enc_reserve(struct enc *e, size_t n)
+{
+    if (n <= e->cap - e->n)
+        return;
+    e->cap = e->n + n;
+    e->p = g_realloc(e->p, e->cap);
+}
+
 void enc_reset(struct enc *e)
 {
     e->n = 0;

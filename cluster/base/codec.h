@@ -114,6 +114,7 @@ static inline void enc_bytes(struct enc *e, struct bytes b)
     enc_u32(e, (uint32_t)b.n);
     enc_raw(e, b.p, b.n);
 }
+void enc_reserve(struct enc *e, size_t n); /* so that n more bytes fit without a move */
 void enc_reset(struct enc *e); /* keeps the memory */
 void enc_finish(struct enc *e);
 static inline struct bytes enc_view(const struct enc *e)

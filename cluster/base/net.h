@@ -13,7 +13,8 @@
  */
 #pragma once
 
-#include "cluster/base/bytes.h"
+#include "cluster/base/buf.h"
+#include "cluster/base/codec.h"
 
 /* A guest is a client of files, not of keys: a node carries out what its mount asks for. */
 enum role { ROLE_NONE, ROLE_NODE, ROLE_CLIENT, ROLE_ADMIN, ROLE_GUEST };
@@ -73,6 +74,8 @@ struct net_ops {
     struct net_conn *(*dial)(struct net *n, const char *address, void *user);
     /* One encoded frame (header and body). */
     int (*send)(struct net_conn *c, struct bytes frame);
+    /* The same, but it may take the memory of `frame`, which is empty then. A net may leave it NULL. */
+    int (*hand_over)(struct net_conn *c, struct enc *frame);
     size_t (*queued)(const struct net_conn *c);
     /* Costs system calls. All is 0 unless it is an open TCP connection. A net may leave it NULL. */
     struct net_backlog (*backlog)(const struct net_conn *c);
@@ -99,4 +102,7 @@ struct net {
 struct net_conn {
     struct net *net;
     void *user; /* the handler's */
+    /* During on_frame: NULL, or memory that holds the frame. The handler may overwrite the frame's header, and keep
+     * a reference. */
+    struct buf *frame;
 };

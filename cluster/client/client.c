@@ -110,8 +110,8 @@ static void make_room(struct client_call *call, const struct msg_txn *m)
         values += m->writes[i].value.n;
     if (values < LARGE_FRAME)
         return;
-    (void)enc_room(&call->frame, values + values / 16);
     enc_reset(&call->frame);
+    enc_reserve(&call->frame, values + values / 16);
     call->ahead = CLOCK_SEEN_FRAME;
     (void)enc_room(&call->frame, call->ahead);
 }

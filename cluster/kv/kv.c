@@ -31,6 +31,14 @@ struct buf *kv_command(enum kv_command cmd, struct bytes body)
     return b;
 }
 
+struct buf *kv_command_in(struct buf *holder, enum kv_command cmd, struct bytes body)
+{
+    const struct bytes entry = bytes_of((const void *)((uintptr_t)body.p - 1), 1 + body.n);
+
+    return buf_holds(holder, entry) && entry.p[0] == cmd ? buf_share(holder, entry)
+                                                         : kv_command(cmd, body);
+}
+
 /* --- reading ---------------------------------------------------------------------------------- */
 
 int kv_check(const struct kv *kv, const struct msg_txn *t)

@@ -319,3 +319,5 @@ const struct session_events *kv_timed_out(const struct kv *kv);
 
 /* The bytes of one command, for proposing. */
 struct buf *kv_command(enum kv_command cmd, struct bytes body);
+/* The same, without a copy if `holder` has the body with the command before it (buf_share). */
+struct buf *kv_command_in(struct buf *holder, enum kv_command cmd, struct bytes body);

@@ -226,6 +226,7 @@ struct node {
     const struct removed_node *_Atomic removed_nodes; /* membership.c: only grows; in `memory` */
     struct certs *unlisted; /* cert_list.c: those that wait to be registered; NULL: none yet */
     struct node_times times;
+    struct buf *frame; /* borrowed: it holds the message that is being served; or NULL */
     uint64_t again_ns; /* request.c: when the request came that is being served again; 0: none is */
     unsigned again_released_by; /* its request.released_by */
 

@@ -23,13 +23,13 @@ static struct received *detach_frame(struct queue *in, struct frame frame)
 {
     struct received *r = g_new(struct received, 1);
     if (frame.body.n >= LARGE) {
-        *r = (struct received){frame, in->p, sizeof(*r) + in->cap};
-        *in = (struct queue){0};
-        return r;
+        *r = (struct received){frame, queue_detach(in)};
+    } else {
+        *r = (struct received){frame, buf_copy(bytes_of(in->p + in->head, in->n))};
+        r->frame.body.p = r->memory->data + FRAME_HEAD;
+        queue_pop(in, in->n);
     }
-    *r = (struct received){frame, g_memdup2(in->p + in->head, in->n), sizeof(*r) + in->n};
-    r->frame.body.p = (const uint8_t *)r->memory + FRAME_HEAD;
-    queue_pop(in, in->n);
+    r->bytes = sizeof(*r) + sizeof(*r->memory) + r->memory->len;
     return r;
 }
 

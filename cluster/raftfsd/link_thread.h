@@ -23,8 +23,8 @@
 /* A frame whose checksums are verified. */
 struct received {
     struct frame frame;
-    void *memory; /* owned; it holds the body */
-    size_t bytes; /* allocated for this frame */
+    struct buf *memory; /* it holds the frame */
+    size_t bytes;       /* allocated for this frame */
 };
 
 struct net_loan {

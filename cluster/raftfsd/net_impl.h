@@ -184,6 +184,7 @@ void listener_close(struct listener *l);
 void net_loan_count_frame(struct uv_conn *c, size_t bytes); /* OPEN: one is sent or delivered */
 bool net_loan_begin(struct uv_conn *c);                     /* false: no thread can be started */
 void net_loan_send(struct net_loan *l, struct bytes frame);
+void net_loan_hand_over(struct net_loan *l, struct enc *frame);
 void net_loan_flush(struct net_loan *l);
 void net_loan_recall(struct net_loan *l); /* does not wait: a later net_loans_deliver ends the loan */
 void net_loans_recall_quiet(struct net_uv *n, uint64_t now_ms);
@@ -194,9 +195,13 @@ void net_loans_finish(struct net_uv *n); /* once all connections are dead; waits
 uint8_t *queue_room(struct queue *q, size_t n);
 void queue_push(struct queue *q, const void *p, size_t n);
 void queue_pop(struct queue *q, size_t n);
+/* Empties q, and returns the memory that held its bytes. */
+struct buf *queue_detach(struct queue *q);
 void queue_finish(struct queue *q);
 void stream_refused(struct uv_conn *c, int err); /* conn_die, with a log line if the peer is at fault */
-void stream_deliver(struct uv_conn *c, const struct frame *frame);
+/* `memory`: as net_conn.frame. */
+void stream_deliver(struct uv_conn *c, const struct frame *frame, struct buf *memory);
+int stream_hand_over(struct net_conn *conn, struct enc *frame);
 void stream_read_later(struct uv_conn *c); /* in net_uv_deliver, whatever the poll says */
 size_t stream_queued(const struct net_conn *conn);
 struct net_traffic stream_traffic(struct net_conn *conn);

@@ -88,6 +88,16 @@ void net_loan_send(struct net_loan *l, struct bytes frame)
         net_loan_flush(l);
 }
 
+void net_loan_hand_over(struct net_loan *l, struct enc *frame)
+{
+    net_loan_flush(l);
+    queue_finish(&l->staged);
+    l->unsent += frame->n;
+    l->staged = (struct queue){.p = frame->p, .n = frame->n, .cap = frame->cap};
+    *frame = (struct enc){0};
+    net_loan_flush(l);
+}
+
 void net_loan_flush(struct net_loan *l)
 {
     if (l->staged.n == 0)
@@ -129,7 +139,7 @@ void net_loans_recall_quiet(struct net_uv *n, uint64_t now_ms)
 static void received_destroy(void *arg)
 {
     struct received *r = arg;
-    g_free(r->memory);
+    buf_unref(r->memory);
     g_free(r);
 }
 
@@ -188,7 +198,7 @@ static bool deliver_frames(struct net_loan *l)
         if (!r)
             return true;
         done += r->bytes;
-        stream_deliver(c, &r->frame);
+        stream_deliver(c, &r->frame, r->memory);
         received_destroy(r);
     }
     return false;

@@ -47,6 +47,13 @@ void queue_finish(struct queue *q)
     *q = (struct queue){0};
 }
 
+struct buf *queue_detach(struct queue *q)
+{
+    struct buf *memory = buf_take(q->p, q->cap);
+    *q = (struct queue){0};
+    return memory;
+}
+
 void queue_pop(struct queue *q, size_t n)
 {
     q->head += n;
@@ -163,19 +170,21 @@ void stream_handshake(struct uv_conn *c)
 
 /* --- in --------------------------------------------------------------------------------------- */
 
-void stream_deliver(struct uv_conn *c, const struct frame *frame)
+void stream_deliver(struct uv_conn *c, const struct frame *frame, struct buf *memory)
 {
     struct net_uv *n = c->net;
     c->carries_raft |= frame->type == MSG_raft_batch;
     net_loan_count_frame(c, FRAME_HEAD + frame->body.n);
     n->active = true;
+    c->conn.frame = memory;
     if (n->handler)
         n->handler->on_frame(n->handler->ctx, &c->conn, frame->type, frame->id, frame->body);
+    c->conn.frame = NULL;
 }
 
 /* Hands over the whole frames at the start of `in` and returns their length. The rest is the
- * beginning of a frame, or belongs to a connection that is not open any more. */
-static size_t take_frames(struct uv_conn *c, struct bytes in)
+ * beginning of a frame, or belongs to a connection that is not open any more. `memory` holds `in`, or is NULL. */
+static size_t take_frames(struct uv_conn *c, struct bytes in, struct buf *memory)
 {
     size_t used = 0;
     while (c->stage == STAGE_OPEN) {
@@ -193,22 +202,31 @@ static size_t take_frames(struct uv_conn *c, struct bytes in)
         used += wanted;
         if (c->watched)
             conn_unwatch(c);
-        stream_deliver(c, &frame);
+        stream_deliver(c, &frame, memory);
     }
     return used;
 }
 
 static void take_queued(struct uv_conn *c)
 {
-    if (c->in.n >= c->in_wanted)
-        queue_pop(&c->in, take_frames(c, bytes_of(c->in.p + c->in.head, c->in.n)));
+    const struct bytes in = bytes_of(c->in.p + c->in.head, c->in.n);
+    if (in.n < c->in_wanted)
+        return;
+    if (c->in_wanted < LARGE) {
+        queue_pop(&c->in, take_frames(c, in, NULL));
+        return;
+    }
+    CLEANUP(buf_unref) struct buf *memory = queue_detach(&c->in);
+    const size_t used = take_frames(c, in, memory);
+    if (used < in.n && c->stage == STAGE_OPEN)
+        queue_push(&c->in, in.p + used, in.n - used);
 }
 
 /* In the usual case whole frames are used where they were read and nothing is kept. */
 static void take_input(struct uv_conn *c, const uint8_t *p, size_t n)
 {
     if (c->in.n == 0) {
-        size_t used = take_frames(c, bytes_of(p, n));
+        size_t used = take_frames(c, bytes_of(p, n), NULL);
         if (used < n && c->stage == STAGE_OPEN)
             queue_push(&c->in, p + used, n - used);
         return;
@@ -217,11 +235,11 @@ static void take_input(struct uv_conn *c, const uint8_t *p, size_t n)
     take_queued(c);
 }
 
-/* Of the frame that has begun: if much is missing, it is read to where it will lie. */
+/* What is missing of a large frame that has begun. It is read to where it will stay. */
 static size_t large_rest(const struct uv_conn *c)
 {
     size_t rest = c->in.n > 0 && c->in_wanted > c->in.n ? c->in_wanted - c->in.n : 0;
-    return rest >= LARGE ? rest : 0;
+    return c->in_wanted >= LARGE ? rest : 0;
 }
 
 void stream_read(struct uv_conn *c)
@@ -318,6 +336,17 @@ int stream_send(struct net_conn *conn, struct bytes frame)
         c->is_dirty = true;
         g_queue_push_tail_link(&c->net->dirty, &c->dirty_link);
     }
+    return 0;
+}
+
+int stream_hand_over(struct net_conn *conn, struct enc *frame)
+{
+    struct uv_conn *c = uv_conn_of(conn);
+    if (c->stage != STAGE_OPEN || !c->loan || frame->n < MAX(LARGE, frame->cap / 2) ||
+        stream_queued(conn) + frame->n > CONN_OUT_BYTES_MAX)
+        return stream_send(conn, enc_view(frame));
+    net_loan_count_frame(c, frame->n);
+    net_loan_hand_over(c->loan, frame);
     return 0;
 }
 

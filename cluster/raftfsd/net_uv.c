@@ -270,6 +270,7 @@ static void uv_close_conn(struct net_conn *conn)
 static const struct net_ops uv_net_ops = {
     .dial = dial_start,
     .send = stream_send,
+    .hand_over = stream_hand_over,
     .queued = stream_queued,
     .backlog = stream_backlog,
     .traffic = stream_traffic,

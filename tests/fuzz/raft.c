@@ -57,7 +57,7 @@ void fuzz_one(struct bytes in)
         for (uint32_t ticks = w->gid >> 8 & 31; ticks; ticks--)
             raft_tick(r);
         serve(r);
-        if (wire_get_raft(w, 2 + (w->gid & 3), SELF, &a, &m) < 0)
+        if (wire_get_raft(w, 2 + (w->gid & 3), SELF, NULL, &a, &m) < 0)
             continue;
         (void)raft_step(r, &m);
         wire_release(&m);

@@ -70,6 +70,16 @@ struct delivery {
     struct frame frame;
 };
 
+/* As in the daemon, the node may keep the memory of a frame that is not small. */
+static void deliver_frame(const struct net_handler *h, struct net_conn *nc, const struct delivery *d)
+{
+    CLEANUP(buf_unref) struct buf *memory = d->frame.body.n >= KIB(1) ? buf_copy(d->arrival->frame) : NULL;
+    nc->frame = memory;
+    h->on_frame(h->ctx, nc, d->frame.type, d->frame.id,
+                memory ? bytes_of(memory->data + FRAME_HEAD, d->frame.body.n) : d->frame.body);
+    nc->frame = NULL;
+}
+
 static void deliver_node(struct sim_node *sn, void *arg)
 {
     struct delivery *d = arg;
@@ -80,7 +90,7 @@ static void deliver_node(struct sim_node *sn, void *arg)
         h->on_open(h->ctx, &c->conn, &c->peer, c->dialed);
         return;
     case ARRIVE_FRAME:
-        h->on_frame(h->ctx, &c->conn, d->frame.type, d->frame.id, d->frame.body);
+        deliver_frame(h, &c->conn, d);
         return;
     case ARRIVE_END:
         h->on_close(h->ctx, &c->conn, d->arrival->err);

@@ -127,6 +127,14 @@ int conn_send(struct conn *c, struct bytes frame)
     return c->net->net->ops->send(c->net, frame);
 }
 
+int conn_hand_over(struct conn *c, struct enc *frame)
+{
+    if (c->self || c->closing || !c->net || !c->net->net->ops->hand_over)
+        return conn_send(c, enc_view(frame));
+    c->sent += frame->n;
+    return c->net->net->ops->hand_over(c->net, frame);
+}
+
 void conn_close(struct conn *c, enum log_level level, const char *why)
 {
     ASSERT(!c->self);
@@ -313,7 +321,12 @@ static void on_frame(void *ctx, struct net_conn *nc, unsigned type, uint64_t id,
         c->peer->heard_at = n->now;
     if (c->peer && type != MSG_status)
         c->peer->admission = (struct peer_admission){.accepts_us = true};
+    /* With the command before it, the body is its own log entry (kv_command_in). Nobody shares the frame yet. */
+    if (nc->frame && type == MSG_txn)
+        ((uint8_t *)(uintptr_t)body.p)[-1] = KV_CMD_TXN;
+    n->frame = nc->frame;
     n->on_frame(c, type, id, body);
+    n->frame = NULL;
 }
 
 static void on_close(void *ctx, struct net_conn *nc, int err)

@@ -70,6 +70,8 @@ struct conn *conn_to_self(struct node *n);
 
 /* -ERR_BUSY: the queue is full, the frame is not sent. -ERR_CLOSED. */
 int conn_send(struct conn *c, struct bytes frame);
+/* The same, but it may take the memory of `frame`, which is empty then. */
+int conn_hand_over(struct conn *c, struct enc *frame);
 /* An answer that does not fit a client's queue ends the connection, or the client would wait for it
  * for ever. A member asks again. Nothing happens if the connection is gone. */
 void conn_answer(struct node *n, uint64_t token, struct bytes frame);

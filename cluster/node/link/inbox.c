@@ -57,7 +57,7 @@ int serve_raft_batch(struct conn *c, uint64_t id, struct bytes body)
         struct raft_msg m;
         if (!g) /* the sender may know groups that are not known here yet */
             continue;
-        if (wire_get_raft(w, c->peer->id, n->config.id, &n->scratch, &m) < 0)
+        if (wire_get_raft(w, c->peer->id, n->config.id, n->frame, &n->scratch, &m) < 0)
             return MALFORMED;
         deliver(g, &m);
         wire_release(&m);

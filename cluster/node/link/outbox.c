@@ -84,8 +84,9 @@ static void send_frame(struct node *n, struct peer *p)
     const struct msg_raft_batch m = {o->n_messages, o->messages};
     send_control_copy(n, p);
     enc_reset(&n->out);
+    enc_reserve(&n->out, o->bytes + o->bytes / 64);
     FRAME(&n->out, raft_batch, 0, &m);
-    if (p->link && conn_send(p->link, enc_view(&n->out)) == 0) {
+    if (p->link && conn_hand_over(p->link, &n->out) == 0) {
         n->counters.raft_frames_sent++;
         n->counters.append_bytes_sent += o->bytes;
         for (unsigned i = 0; i < o->n_messages; i++)

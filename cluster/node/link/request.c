@@ -15,7 +15,7 @@ struct request *request_create(struct node *n, struct conn *c, uint64_t id, unsi
     r->began_ns = n->again_ns ? n->again_ns : n->env.mono_ns(n->env.ctx);
     r->released_by = n->again_released_by;
     if (body.n > 0)
-        r->body = buf_copy(body);
+        r->body = buf_share(n->frame, body);
     n->request_bytes += body.n;
     if (c)
         c->n_requests++;
@@ -49,7 +49,7 @@ bool request_keep(struct request *r, struct bytes body)
         return true;
     if (n->request_bytes + body.n > REQUEST_BYTES_MAX)
         return false;
-    r->body = buf_copy(body);
+    r->body = buf_share(n->frame, body);
     n->request_bytes += body.n;
     return true;
 }
@@ -91,8 +91,11 @@ void request_serve(struct request *r)
     n->again_released_by = r->released_by;
     request_destroy(r);
     arena_reset(&n->scratch);
+    struct buf *outer = n->frame;
+    n->frame = body;
     if (c)
         n->on_frame(c, type, id, buf_bytes(body));
+    n->frame = outer;
     n->again_ns = 0;
     n->again_released_by = 0;
     buf_unref(body);

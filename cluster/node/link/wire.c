@@ -64,8 +64,8 @@ static bool entry_type_known(uint8_t type)
     return type == RAFT_ENTRY_NOOP || type == RAFT_ENTRY_DATA || type == RAFT_ENTRY_CONF;
 }
 
-int wire_get_raft(const struct raft_wire *w, raft_id from, raft_id to, struct arena *a,
-                  struct raft_msg *ret)
+int wire_get_raft(const struct raft_wire *w, raft_id from, raft_id to, struct buf *frame,
+                  struct arena *a, struct raft_msg *ret)
 {
     if (w->type < RAFT_PREVOTE || w->type > RAFT_REPAIR_RESP ||
         ((w->flags & ~WIRE_FLAGS) && !is_relayed(w)))
@@ -83,7 +83,7 @@ int wire_get_raft(const struct raft_wire *w, raft_id from, raft_id to, struct ar
             .index = e->index,
             .time_ns = e->time,
             .type = (enum raft_entry_type)e->type,
-            .data = e->data.n > 0 ? buf_copy(e->data) : NULL,
+            .data = e->data.n > 0 ? buf_share(frame, e->data) : NULL,
         };
     }
     bool answer = w->type == RAFT_HEARTBEAT_RESP;

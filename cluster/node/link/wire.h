@@ -25,9 +25,9 @@ void wire_put_relay(struct raft_wire *w, const struct raft_msg *m, raft_id self)
 
 /* Makes a raft_msg of a decoded message that came over a link from node `from` to node `to`. The
  * entries are in the arena, and each holds a buf: call wire_release after raft_step. -ERR_INVALID:
- * an unknown type, entry type or flag. */
-NODISCARD int wire_get_raft(const struct raft_wire *w, raft_id from, raft_id to, struct arena *a,
-                            struct raft_msg *ret);
+ * an unknown type, entry type or flag. A large entry shares the memory of `frame`, which may be NULL. */
+NODISCARD int wire_get_raft(const struct raft_wire *w, raft_id from, raft_id to, struct buf *frame,
+                            struct arena *a, struct raft_msg *ret);
 void wire_release(struct raft_msg *m);
 
 /* A configuration in a snapshot has the same form as in the log (raft_conf_encode). */

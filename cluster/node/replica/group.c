@@ -479,7 +479,7 @@ int group_propose(struct group *g, enum kv_command cmd, struct bytes body, struc
     }
     raft_index index;
     raft_term term;
-    struct buf *data = kv_command(cmd, body);
+    struct buf *data = kv_command_in(r && r->body ? r->body : n->frame, cmd, body);
     int err = group_is_full(g) ? -ERR_NO_SPACE : group_is_halted(g) ? -ERR_NOT_LEADER : 0;
     if (err == 0)
         err = raft_propose(g->raft, data, clocks_entry_time(g), &index, &term);

@@ -49,7 +49,7 @@ int stages_run(struct group *g, struct write_request *w, enum write_stage first)
 
 /* --- park ------------------------------------------------------------------------------------- */
 
-/* Returns w's request, with a copy of the body. NULL: there is no room for it. */
+/* Returns w's request, with the body. NULL: there is no room for it. */
 static struct request *keep(struct node *n, const struct write_request *w, const struct stage *s)
 {
     if (w->request)
@@ -60,7 +60,7 @@ static struct request *keep(struct node *n, const struct write_request *w, const
         return NULL;
     struct request *r = request_create(n, w->conn, w->id, w->type, BYTES_NONE);
     if (r) {
-        r->body = buf_copy(w->body);
+        r->body = buf_share(n->frame, w->body);
         n->queued_write_bytes += w->body.n;
     }
     return r;

@@ -91,7 +91,40 @@ TEST(keys_order_like_memcmp_with_a_prefix_first)
     assert_false(bytes_has_prefix(bytes_str("a"), bytes_str("ab")));
 }
 
-T_MAIN(T(a_copy_holds_the_bytes_and_null_stays_null), T(references_of_two_threads_are_all_counted),
+TEST(a_large_part_shares_the_memory_and_keeps_it_alive)
+{
+    struct buf *whole = buf_take(g_strdup("0123456789"), 10);
+    struct buf *part = buf_share(whole, bytes_of(whole->data + 2, 7));
+    const uint8_t *memory = whole->data;
+    buf_unref(whole);
+    CLEANUP(buf_unref) struct buf *wider = buf_share(part, bytes_of(part->data - 1, 8));
+    buf_unref(part);
+    assert_ptr_equal(wider->data, memory + 1);
+    assert_true(bytes_eq(buf_bytes(wider), bytes_str("12345678")));
+}
+
+TEST(a_small_part_and_bytes_from_elsewhere_are_copied)
+{
+    CLEANUP(buf_unref) struct buf *whole = buf_copy(bytes_str("0123456789"));
+    CLEANUP(buf_unref) struct buf *small = buf_share(whole, bytes_of(whole->data, 4));
+    CLEANUP(buf_unref) struct buf *other = buf_share(small, buf_bytes(whole));
+    assert_int_equal(whole->refs + small->refs, 2);
+    assert_true(bytes_eq(buf_bytes(small), bytes_str("0123")));
+    assert_true(bytes_eq(buf_bytes(other), buf_bytes(whole)));
+}
+
+TEST(a_buf_holds_no_byte_beyond_its_ends)
+{
+    CLEANUP(buf_unref) struct buf *b = buf_alloc(10);
+    assert_true(buf_holds(b, buf_bytes(b)));
+    assert_false(buf_holds(b, bytes_of(b->data + 1, 10)));
+    assert_false(buf_holds(b, bytes_of(b->data - 1, 10)));
+    assert_false(buf_holds(NULL, buf_bytes(b)));
+}
+
+T_MAIN(T(a_large_part_shares_the_memory_and_keeps_it_alive),
+       T(a_small_part_and_bytes_from_elsewhere_are_copied), T(a_buf_holds_no_byte_beyond_its_ends),
+       T(a_copy_holds_the_bytes_and_null_stays_null), T(references_of_two_threads_are_all_counted),
        T(arena_memory_is_aligned_and_never_overlaps),
        T(an_arena_is_usable_again_after_reset_and_after_finish),
        T(zeroed_memory_is_zero_also_in_a_chunk_used_before),

@@ -51,7 +51,7 @@ TEST(a_message_comes_back_as_it_was)
     struct raft_wire w = travelled(&e, &a, 17, &m);
     struct raft_msg got;
     assert_int_equal(w.gid, 17);
-    T_OK(wire_get_raft(&w, 1, 2, &a, &got));
+    T_OK(wire_get_raft(&w, 1, 2, NULL, &a, &got));
     assert_int_equal(got.type, m.type);
     assert_int_equal(got.from, m.from);
     assert_int_equal(got.to, m.to);
@@ -129,11 +129,11 @@ TEST(unknown_types_are_refused)
     struct raft_wire_entry entry = {.type = 77};
     struct raft_msg got;
     struct raft_wire w = {.type = 0};
-    T_ERR(ERR_INVALID, wire_get_raft(&w, 1, 2, &a, &got));
+    T_ERR(ERR_INVALID, wire_get_raft(&w, 1, 2, NULL, &a, &got));
     w.type = 200;
-    T_ERR(ERR_INVALID, wire_get_raft(&w, 1, 2, &a, &got));
+    T_ERR(ERR_INVALID, wire_get_raft(&w, 1, 2, NULL, &a, &got));
     w = (struct raft_wire){.type = RAFT_APPEND, .n_entries = 1, .entries = &entry};
-    T_ERR(ERR_INVALID, wire_get_raft(&w, 1, 2, &a, &got));
+    T_ERR(ERR_INVALID, wire_get_raft(&w, 1, 2, NULL, &a, &got));
     arena_finish(&a);
 }
 
@@ -168,15 +168,15 @@ TEST(flags_travel_beside_a_refusal)
                                    .urgent = bits & 8};
         struct raft_msg got;
         struct raft_wire w = travelled(&e, &a, 17, &m);
-        T_OK(wire_get_raft(&w, 1, 2, &a, &got));
+        T_OK(wire_get_raft(&w, 1, 2, NULL, &a, &got));
         assert_int_equal(got.reject, m.reject);
         assert_int_equal(got.transfer, m.transfer);
         assert_int_equal(got.suspect, m.suspect);
         assert_int_equal(got.urgent, m.urgent);
         w.flags = 4;
-        T_ERR(ERR_INVALID, wire_get_raft(&w, 1, 2, &a, &got));
+        T_ERR(ERR_INVALID, wire_get_raft(&w, 1, 2, NULL, &a, &got));
         w.flags = 32;
-        T_ERR(ERR_INVALID, wire_get_raft(&w, 1, 2, &a, &got));
+        T_ERR(ERR_INVALID, wire_get_raft(&w, 1, 2, NULL, &a, &got));
         arena_finish(&a);
         enc_finish(&e);
     }
@@ -189,13 +189,13 @@ TEST(a_promise_travels_with_its_length)
     const struct raft_msg m = {.type = RAFT_HEARTBEAT_RESP, .term = 4, .promise = 30};
     struct raft_msg got;
     struct raft_wire w = travelled(&e, &a, 17, &m);
-    T_OK(wire_get_raft(&w, 1, 2, &a, &got));
+    T_OK(wire_get_raft(&w, 1, 2, NULL, &a, &got));
     assert_int_equal(got.promise, 30);
     w.hint_term = UINT64_MAX; /* not less than it says */
-    T_OK(wire_get_raft(&w, 1, 2, &a, &got));
+    T_OK(wire_get_raft(&w, 1, 2, NULL, &a, &got));
     assert_int_equal(got.promise, UINT_MAX);
     w.type = RAFT_APPEND_RESP;
-    T_OK(wire_get_raft(&w, 1, 2, &a, &got));
+    T_OK(wire_get_raft(&w, 1, 2, NULL, &a, &got));
     assert_int_equal(got.promise, 0);
     arena_finish(&a);
     enc_finish(&e);
