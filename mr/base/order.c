@@ -263,11 +263,22 @@ uint64_t order_hash(const struct order *o, struct bytes line)
 /* Lines have no newline, so the bytes below it can move up by one: 0 is the end, and comes first. */
 static size_t write_text(uint8_t *out, struct bytes b, bool fold)
 {
-    for (size_t i = 0; i < b.n; i++) {
-        uint8_t c = b.p[i];
-        if (fold && c >= 'a' && c <= 'z')
-            c -= 'a' - 'A';
-        out[i] = (uint8_t)(c + (c < '\n'));
+    typedef uint8_t eight __attribute__((vector_size(8)));
+    if (fold || b.n < sizeof(eight)) {
+        for (size_t i = 0; i < b.n; i++) {
+            uint8_t c = b.p[i];
+            if (fold && c >= 'a' && c <= 'z')
+                c -= 'a' - 'A';
+            out[i] = (uint8_t)(c + (c < '\n'));
+        }
+    } else {
+        for (size_t i = 0; i < b.n; i += sizeof(eight)) {
+            const size_t at = MIN(i, b.n - sizeof(eight)); /* the last ones overlap */
+            eight v;
+            memcpy(&v, b.p + at, sizeof v);
+            v -= (eight)(v < '\n'); /* true is -1 */
+            memcpy(out + at, &v, sizeof v);
+        }
     }
     out[b.n] = 0;
     return b.n + 1;
@@ -500,20 +511,19 @@ bool order_finds_text(const struct order *o, struct bytes line, struct bytes *re
     return false;
 }
 
-void order_add(const struct order *o, struct bytes line, GByteArray *out)
+void order_add(const struct order *o, struct bytes line, struct enc *out)
 {
     for (unsigned i = 0; i < o->n; i++) {
         const struct order_key *k = &o->keys[i];
         struct bytes b = find_key(o, k, line);
         const uint8_t *comma = o->comma && k->options & ORDER_NUMBERS ? find_mark(b, ',') : NULL;
-        g_autofree uint8_t *copy = comma ? g_memdup2(b.p, b.n) : NULL;
+        uint8_t *copy = comma ? g_memdup2(b.p, b.n) : NULL;
         if (copy) {
             copy[comma - b.p] = '.';
             b.p = copy;
         }
-        guint had = out->len;
-        g_byte_array_set_size(out, had + (guint)b.n * (o->binary ? 2 : 1) + NUMBER_ROOM);
-        uint8_t *to = out->data + had;
+        const size_t had = out->n;
+        uint8_t *to = enc_room(out, b.n * (o->binary ? 2 : 1) + NUMBER_ROOM);
         bool fold = k->options & ORDER_FOLD;
         size_t n = k->options & ORDER_NUMERIC   ? write_number(to, b, o->exponents)
                    : k->options & ORDER_GENERAL ? write_general(to, b)
@@ -522,6 +532,8 @@ void order_add(const struct order *o, struct bytes line, GByteArray *out)
                                                 : write_text(to, b, fold);
         if (k->options & ORDER_REVERSE)
             invert(to, n);
-        g_byte_array_set_size(out, had + (guint)n);
+        out->n = had + n;
+        if (copy) /* even the call would show in a sort's time */
+            g_free(copy);
     }
 }

@@ -10,7 +10,7 @@
 #pragma once
 
 #include <glib.h>
-#include "cluster/base/bytes.h"
+#include "cluster/base/codec.h"
 
 #define ORDER_KEYS_MAX 16
 
@@ -66,6 +66,6 @@ bool order_finds_text(const struct order *o, struct bytes line, struct bytes *re
 uint32_t order_last_field(const struct order *o);
 
 /* Appends the bytes that a line, which has no newline, is sorted by. */
-void order_add(const struct order *o, struct bytes line, GByteArray *out);
+void order_add(const struct order *o, struct bytes line, struct enc *out);
 /* Of the bytes of all keys, whatever their options are. */
 uint64_t order_hash(const struct order *o, struct bytes line);

@@ -99,10 +99,10 @@ void fuzz_one(struct bytes in)
     g_free(text);
     if (spec_parse("fuzz.job", (const char *)in.p, in.n, &spec, &msg) < 0)
         return;
-    GByteArray *key = g_byte_array_new();
-    order_add(&spec->sort, in, key); /* any line will do */
+    struct enc key = {0};
+    order_add(&spec->sort, in, &key); /* any line will do */
     (void)order_hash(&spec->parts, in);
-    g_byte_array_unref(key);
+    enc_finish(&key);
     char *why = specs_round_trip(in);
     if (why)
         g_printerr("%s\n", why);

@@ -16,7 +16,6 @@ enum combine_op combine_op_of(const struct spec *s)
 void sort_key_init(struct sort_key_builder *a, const struct spec *s)
 {
     *a = (struct sort_key_builder){.spec = s,
-                                   .key = g_byte_array_new(),
                                    .flat = g_byte_array_new(),
                                    .line = g_byte_array_new(),
                                    .distinct = {.combine = s->combine}};
@@ -24,14 +23,13 @@ void sort_key_init(struct sort_key_builder *a, const struct spec *s)
 
 void sort_key_finish(struct sort_key_builder *a)
 {
-    if (a->key)
-        g_byte_array_unref(a->key);
+    enc_finish(&a->key);
     if (a->flat)
         g_byte_array_unref(a->flat);
     if (a->line)
         g_byte_array_unref(a->line);
     distinct_writer_finish(&a->distinct);
-    a->key = a->flat = a->line = NULL;
+    a->flat = a->line = NULL;
 }
 
 void sort_key_begin_file(struct sort_key_builder *a, const char *path)
@@ -49,7 +47,7 @@ static int too_long(struct errmsg *msg)
 static int check_numbers(const struct spec *s, struct bytes fields, struct errmsg *msg)
 {
     struct bytes text;
-    if (order_finds_point(&s->sort, fields))
+    if (s->sort.comma && order_finds_point(&s->sort, fields))
         return errmsg_set(msg, -ERR_CONFIG,
                           "sort: a number has a point, but decimal is comma (remove the points "
                           "between thousands, or correct decimal)");
@@ -64,15 +62,13 @@ static int check_numbers(const struct spec *s, struct bytes fields, struct errms
 static inline struct bytes key_to_add_up(struct sort_key_builder *a, struct bytes key,
                                          struct bytes fields)
 {
-    uint8_t n[4];
     if (!a->spec->own_sort)
         return key;
-    g_byte_array_set_size(a->key, 0);
-    order_add(&a->spec->sort, fields, a->key);
-    g_byte_array_append(a->key, key.p, (guint)key.n);
-    put_le32(n, (uint32_t)key.n);
-    g_byte_array_append(a->key, n, sizeof n);
-    return bytes_of(a->key->data, a->key->len);
+    a->key.n = 0;
+    order_add(&a->spec->sort, fields, &a->key);
+    enc_raw(&a->key, key.p, key.n);
+    enc_u32(&a->key, (uint32_t)key.n);
+    return enc_view(&a->key);
 }
 
 int sort_key_add_values(struct sort_key_builder *a, struct collector *c, struct bytes key,
@@ -116,7 +112,7 @@ int sort_key_collect_line(struct sort_key_builder *a, struct collector *c, struc
     }
     struct record r =
         s->whole_lines ? (struct record){.key = line} : record_of_line(fields.p, fields.n, sep);
-    g_byte_array_set_size(a->key, 0);
+    a->key.n = 0;
     if (s->combiner && !s->skip_bad && !a->collector) {
         a->collector = c;
         collector_combine_by(c, combine_command, a);
@@ -129,12 +125,12 @@ int sort_key_collect_line(struct sort_key_builder *a, struct collector *c, struc
     if (s->own_sort) {
         if (check_numbers(s, fields, msg) < 0)
             return -ERR_CONFIG;
-        order_add(&s->sort, fields, a->key);
+        order_add(&s->sort, fields, &a->key);
         if (s->reduce.builtin == BUILTIN_JOIN)
-            g_byte_array_append(a->key, &(uint8_t){(uint8_t)a->side}, 1);
-        if (a->key->len > RECORD_MAX)
+            enc_u8(&a->key, (uint8_t)a->side);
+        if (a->key.n > RECORD_MAX)
             return too_long(msg);
-        r = (struct record){{a->key->data, a->key->len}, line, true};
+        r = (struct record){enc_view(&a->key), line, true};
     }
     return collect_hashed(c, &r, hash, msg);
 }

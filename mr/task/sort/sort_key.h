@@ -21,7 +21,7 @@
 struct sort_key_builder {
     const struct spec *spec;
     struct sort_fields fields;
-    GByteArray *key;
+    struct enc key;
     GByteArray *flat; /* the fields of a CSV record */
     GByteArray *line; /* a line built from a key and a value */
     struct distinct_writer distinct;

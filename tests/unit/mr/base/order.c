@@ -73,14 +73,14 @@ static char *random_keys(struct rng *r)
 
 struct item {
     const char *line;
-    GByteArray *key;
+    struct enc key;
     size_t at;
 };
 
 static int by_key(const void *a, const void *b)
 {
     const struct item *x = a, *y = b;
-    int c = bytes_cmp(bytes_of(x->key->data, x->key->len), bytes_of(y->key->data, y->key->len));
+    int c = bytes_cmp(enc_view(&x->key), enc_view(&y->key));
     return c ? c : (x->at > y->at) - (x->at < y->at);
 }
 
@@ -89,13 +89,13 @@ static char *sorted_by_us(char **lines, size_t n, const struct order *o)
     struct item *x = g_new(struct item, n);
     GString *out = g_string_new(NULL);
     for (size_t i = 0; i < n; i++) {
-        x[i] = (struct item){lines[i], g_byte_array_new(), i};
-        order_add(o, bytes_str(lines[i]), x[i].key);
+        x[i] = (struct item){lines[i], {0}, i};
+        order_add(o, bytes_str(lines[i]), &x[i].key);
     }
     qsort(x, n, sizeof *x, by_key);
     for (size_t i = 0; i < n; i++) {
         g_string_append_printf(out, "%s\n", x[i].line);
-        g_byte_array_unref(x[i].key);
+        enc_finish(&x[i].key);
     }
     g_free(x);
     return g_string_free(out, FALSE);
@@ -154,16 +154,19 @@ TEST(numbers_with_units_are_ordered_as_sort_does)
 }
 
 /* -1, 0, 1 */
+static int compare_sorted(const struct order *o, struct bytes x, struct bytes y)
+{
+    struct enc a CLEANUP(enc_finish) = {0}, b CLEANUP(enc_finish) = {0};
+    order_add(o, x, &a);
+    order_add(o, y, &b);
+    int c = bytes_cmp(enc_view(&a), enc_view(&b));
+    return (c > 0) - (c < 0);
+}
+
 static int compare(const char *keys, const char *a, const char *b)
 {
     struct order o = order_of(keys, '\t');
-    GByteArray *x = g_byte_array_new(), *y = g_byte_array_new();
-    order_add(&o, bytes_str(a), x);
-    order_add(&o, bytes_str(b), y);
-    int c = bytes_cmp(bytes_of(x->data, x->len), bytes_of(y->data, y->len));
-    g_byte_array_unref(x);
-    g_byte_array_unref(y);
-    return (c > 0) - (c < 0);
+    return compare_sorted(&o, bytes_str(a), bytes_str(b));
 }
 
 TEST(numbers_of_any_size_compare_as_numbers)
@@ -229,17 +232,6 @@ TEST(equal_fields_have_equal_hashes_whatever_else_the_line_says)
     assert_true(order_hash(&one, bytes_str("a\tx\tb")) == mr_hash((const uint8_t *)"x", 1));
     assert_true(order_hash(&two, bytes_str("a\ty\tb\tc")) == h);
     assert_true(order_hash(&two, bytes_str("b\tx\ta")) != h);
-}
-
-static int compare_sorted(const struct order *o, struct bytes x, struct bytes y)
-{
-    GByteArray *a = g_byte_array_new(), *b = g_byte_array_new();
-    order_add(o, x, a);
-    order_add(o, y, b);
-    int c = bytes_cmp(bytes_of(a->data, a->len), bytes_of(b->data, b->len));
-    g_byte_array_unref(a);
-    g_byte_array_unref(b);
-    return (c > 0) - (c < 0);
 }
 
 TEST(records_with_any_bytes_in_them_keep_their_order)
