@@ -239,11 +239,19 @@ NODISCARD int64_t volume_read(struct volume_file *f, void *p, size_t n, uint64_t
  * version before the first read and after the last. If the file changed in between, reads may give any
  * mix of its old bytes, its new ones and zeros. One thread at a time for each f. */
 NODISCARD int64_t volume_read_pinned(struct volume_file *f, void *p, size_t n, uint64_t off);
-/* The first n bytes of a file that is not open, and its attributes, as the cluster has both at one moment:
- * one request. n <= FS_INODE_STRIPE. Bytes behind the size mean nothing. *ret_near: as volume_file_read_near.
- * The caller checks the rights. -ESTALE: the file has no name any more. */
-NODISCARD int volume_read_beginning(struct volume *v, fs_ino ino, void *p, size_t n,
-                                    struct volume_attr *ret_attr, bool *ret_near);
+/* The first n bytes of a file that is not open, and its attributes, as the cluster has both at one moment. */
+struct volume_small_file {
+    fs_ino ino;
+    uint8_t *p;
+    size_t n; /* at most FS_INODE_STRIPE; bytes behind the size mean nothing */
+    /* Results: */
+    int error; /* -ESTALE: the file has no name any more */
+    struct volume_attr attr;
+    bool is_near; /* as volume_file_read_near */
+};
+/* Reads them with few requests. The caller checks the rights. After an error no result is valid.
+ * Several files may give -ETIMEDOUT after a second; one alone is awaited like any read. */
+NODISCARD int volume_read_small_files(struct volume *v, struct volume_small_file *files, unsigned n);
 /* fcntl(2) changes O_APPEND and O_DIRECT of an open file: those of now, before a write. */
 void volume_file_set_flags(struct volume_file *f, int flags);
 /* who NULL: a page of a mapping comes back. It belongs at `off` under O_APPEND, too, and is flushed at once:

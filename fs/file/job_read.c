@@ -92,18 +92,3 @@ int64_t volume_read_pinned(struct volume_file *f, void *p, size_t n, uint64_t of
     __atomic_fetch_add(&f->read_near, done, __ATOMIC_RELAXED);
     return (int64_t)done + rest;
 }
-
-int volume_read_beginning(struct volume *v, fs_ino ino, void *p, size_t n,
-                          struct volume_attr *ret_attr, bool *ret_near)
-{
-    struct inode now;
-    uint64_t near = 0;
-    int rc = data_read_small(v, ino, ino, p, n, 0, &now, &near);
-    if (rc)
-        return rc;
-    if (now.nlink == 0) /* its blocks may be gone */
-        return -ESTALE;
-    inode_to_attr(&now, ret_attr);
-    *ret_near = near > 0;
-    return 0;
-}

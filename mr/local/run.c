@@ -84,7 +84,7 @@ static int map_output_id(struct run *r, int file)
     int rc = spill_index_read(file, &x);
     if (rc < 0)
         return errmsg_set(r->msg, rc, "map output: %s", err_text(rc));
-    const struct fetched_run got = {r->sections_end, x.sections[0].bytes};
+    const struct fetched_run got = {.off = r->sections_end, .bytes = x.sections[0].bytes};
     off_t from = (off_t)x.sections[0].off, to = (off_t)got.off, end = from + (off_t)got.bytes;
     spill_index_finish(&x);
     while (from < end)

@@ -199,8 +199,7 @@ int64_t volume_read_pinned(struct volume_file *f, void *p, size_t n, uint64_t of
 }
 
 /* The feeder opens the file then. */
-int volume_read_beginning(struct volume *v, fs_ino ino, void *p, size_t n,
-                          struct volume_attr *ret_attr, bool *ret_near)
+int volume_read_small_files(struct volume *v, struct volume_small_file *files, unsigned n)
 {
     return -EOPNOTSUPP;
 }

@@ -16,18 +16,31 @@ extern char **environ;
 
 /* --- frames ----------------------------------------------------------------------------------- */
 
-static int read_full(const struct task *t, void *p, size_t n, size_t *ret_got)
+/* Small frames are read together. In a raw task, text follows the frames and must stay in the pipe. */
+static int read_full(struct task *t, void *p, size_t n, size_t *ret_got)
 {
     size_t got = 0;
     while (got < n) {
-        ssize_t k = read(t->in, (uint8_t *)p + got, n - got);
+        uint8_t *to = (uint8_t *)p + got;
+        if (t->unread.n) {
+            const size_t k = MIN(t->unread.n, n - got);
+            memcpy(to, t->unread.p, k);
+            t->unread = bytes_of(t->unread.p + k, t->unread.n - k);
+            got += k;
+            continue;
+        }
+        const bool is_direct = t->raw || n - got >= sizeof t->frames;
+        ssize_t k = is_direct ? read(t->in, to, n - got) : read(t->in, t->frames, sizeof t->frames);
         if (k < 0 && errno == EINTR)
             continue;
         if (k < 0)
             return -ERR_IO;
         if (k == 0)
             break;
-        got += (size_t)k;
+        if (is_direct)
+            got += (size_t)k;
+        else
+            t->unread = bytes_of(t->frames, (size_t)k);
     }
     *ret_got = got;
     return 0;

@@ -25,6 +25,8 @@ struct task {
     uint32_t partitions; /* 0: map-only */
     size_t budget;       /* bytes for collecting */
     int in, out;         /* TASK_IN and TASK_OUT, unless functions have these (native_proxy.h) */
+    uint8_t frames[KIB(32)]; /* what was last read from `in` */
+    struct bytes unread;     /* of that */
     uint8_t *shm;        /* shared with the worker (taskio.h); NULL: there is none */
     bool raw;            /* fd 0 is plain text, not frames: for trying things by hand */
     bool local;          /* no other machine reads the map output */

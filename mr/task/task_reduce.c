@@ -17,8 +17,7 @@
 #define OUT_BYTES  KIB(256)
 #define FEED_BYTES KIB(256)
 
-/* One reduce attempt: sections of map output in fd 4 (raw: the one of a whole spill file), merged.
- */
+/* One reduce attempt: sections of map output (raw: those of a whole spill file), merged. */
 struct reduce {
     struct task *t;
     GArray *sources; /* of struct merge_source, in the order of the map tasks */
@@ -50,7 +49,7 @@ static int reduce_read_sources(struct reduce *r)
         return read_raw_sources(r);
     for (;;) {
         enum task_frame type;
-        uint8_t p[16];
+        uint8_t p[TASK_RUN_BYTES];
         size_t n;
         int rc = task_read_head(r->t, &type, &n);
         if (rc < 0)
@@ -62,7 +61,7 @@ static int reduce_read_sources(struct reduce *r)
         rc = task_read_body(r->t, p, n);
         if (rc < 0)
             return rc;
-        struct merge_source s = {TASK_FILE, get_le64(p), get_le64(p + 8)};
+        struct merge_source s = {(int)get_le32(p + 16), get_le64(p), get_le64(p + 8)};
         if (s.bytes)
             g_array_append_val(r->sources, s);
     }

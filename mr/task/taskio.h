@@ -8,6 +8,7 @@
  *   fd 2  stderr of the task and of the user's commands
  *   fd 3  frames to the worker: progress, counters, and last DONE or FAILED
  *   fd 4  a regular file: the map output to write, or the fetched sections to merge
+ *   fd 5+ of a reduce: the output of maps that ran on this node, for reading
  *
  * A map that feeds neither a pipe nor a library gets most of its input through memory that the worker
  * shares with it (--tray names the descriptor). A frame says which piece is filled. The task works on the
@@ -58,7 +59,7 @@ enum task_frame {
     TASK_PIECE = 'p', /* u32 offset in the shared memory, u32 length: the same as DATA */
     TASK_BINARY = 'y', /* after the data: that was a binary file, not lines (mr/base/binary.h) */
     TASK_SEGMENT_END = 'e',
-    TASK_RUN = 'r', /* u64 offset, u64 bytes: a section in fd 4 */
+    TASK_RUN = 'r', /* u64 offset, u64 bytes, u32 descriptor: a section to merge */
     TASK_END = 'z',
     /* Both ways: a header row with its line end (mr/service/header_row.h). A task sends its own in
      * pieces. A reduce gets that of the maps before the runs, if spec_passes_header. */
@@ -95,6 +96,8 @@ enum task_item {
 #define TASK_SKIPPED_COUNTER "raftfs\tskipped-records"
 
 #define TASK_ATTRIBUTES_BYTES 12
+#define TASK_RUN_BYTES 20
+#define TASK_MAP_FILES_MAX 240 /* One message carries 253 descriptors at most. */
 #define TASK_SEGMENT_HEAD 16       /* before the path */
 #define TASK_HEADINGS_MAX KIB(256) /* with --headings, a map writes them to fd 4 instead */
 #define TASK_FRAME_HEAD   5
@@ -130,4 +133,5 @@ struct start_head {
     uint32_t bytes, n_args, n_env;
 };
 #define START_SOCKET  0
-#define START_FDS_MAX 6
+#define START_FDS_LOW 6 /* are open in that process, so the i-th received one is above i */
+#define START_FDS_MAX (TASK_FILE + 1 + TASK_MAP_FILES_MAX)

@@ -152,6 +152,7 @@ void attempt_leave(struct attempt *a)
         remove_tree(a->scratch);
     g_clear_pointer(&a->scratch, g_free);
     close_fd(&a->file_fd);
+    attempt_close_map_files(a);
 }
 
 /* --- running ---------------------------------------------------------------------------------- */

@@ -9,6 +9,7 @@
 #include "mr/service/task_state.h"
 #include "mr/source.h"
 #include "mr/stage.h"
+#include "mr/task/taskio.h"
 
 /* What an attempt of `each` knows of its items. {0}: it keeps no journal. */
 struct attempt_journal {
@@ -63,6 +64,8 @@ struct attempt {
     GByteArray *skipped;      /* TASK_SKIPPED's text */
     char name[TASK_NAME_MAX]; /* m-00017 */
     int file_fd;              /* spill to write or sections to merge; -1 */
+    int map_files[TASK_MAP_FILES_MAX]; /* of a reduce, until its process has them */
+    unsigned n_map_files;
     struct input_shm *shm;    /* for all tasks of the slot; or NULL */
     char *spill;              /* its path (map) */
     GArray *counters;         /* of struct counter; names in the arena */
@@ -180,14 +183,17 @@ NODISCARD int attempt_store_skipped(struct attempt *a);
 NODISCARD int attempt_process(struct attempt *a, const struct split_record *splits,
                               uint32_t n_splits, GArray *runs);
 
-/* shuffle.c: fetches this reduce's section of every map into file_fd; *ret: struct fetched_run. */
+/* shuffle.c: fetches this reduce's section of every map into file_fd, or adds its file to map_files;
+ * *ret: struct fetched_run. */
 struct fetched_run {
     uint64_t off, bytes;
+    unsigned file; /* 0: file_fd; else the place in map_files, from 1 */
 };
 NODISCARD int attempt_fetch(struct attempt *a, struct state_task *maps, uint32_t n, GArray *ret);
 /* The same for the ranking task, from the output of the other reduce tasks. */
 NODISCARD int attempt_fetch_candidates(struct attempt *a, const struct state_task *reduces,
                                        GArray *ret);
+void attempt_close_map_files(struct attempt *a);
 
 /* input_shm.c: the shared memory through which a task gets its input (taskio.h). */
 struct input_shm *input_shm_create(void); /* NULL if shared memory is unavailable */
@@ -208,6 +214,9 @@ struct feeder {
     GArray *runs;          /* or NULL */
     struct input_shm *shm; /* or NULL; then fd is a pipe */
     uint8_t *buf;
+    struct enc gathered; /* frames that are to be sent together */
+    bool gathers;
+    struct small_inputs *small_inputs;
     uint8_t *small;               /* the file that is being fed, if it was read whole */
     enum compression compression; /* of that file */
     bool container;               /* it is not text (mr/base/container.h) */

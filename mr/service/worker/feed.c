@@ -13,15 +13,15 @@
 #include "mr/service/worker/split.h"
 
 #define SAMPLE_WHOLE_MAX MIB(16) /* after so many bytes, a sample takes no more whole files */
+#define GATHER_BYTES KIB(64)
 #define REST MIB(1) /* the same of a compressed file, at least */
 
-/* 1: the reader went away (its end tells why); 0: sent. */
-int feed_frame(struct feeder *f, enum task_frame type, const void *p, size_t n)
+/* Sends the gathered frames, and then `rest`. 1: the reader went away (its end tells why); 0: sent. */
+static int send_gathered(struct feeder *f, struct bytes rest)
 {
-    uint8_t head[TASK_FRAME_HEAD];
-    task_frame_head(head, type, n);
-    struct iovec v[2] = {{head, sizeof head}, {(void *)(uintptr_t)p, n}};
+    struct iovec v[2] = {{f->gathered.p, f->gathered.n}, {(void *)(uintptr_t)rest.p, rest.n}};
     unsigned at = 0;
+    f->gathered.n = 0;
     while (at < 2) {
         ssize_t k = writev(f->fd, v + at, (int)(2 - at));
         if (k < 0 && errno == EINTR)
@@ -37,6 +37,24 @@ int feed_frame(struct feeder *f, enum task_frame type, const void *p, size_t n)
     }
     attempt_touch(f->a);
     return 0;
+}
+
+int feed_frame(struct feeder *f, enum task_frame type, const void *p, size_t n)
+{
+    uint8_t head[TASK_FRAME_HEAD];
+    task_frame_head(head, type, n);
+    enc_raw(&f->gathered, head, sizeof head);
+    if (!f->gathers || f->gathered.n + n > GATHER_BYTES)
+        return send_gathered(f, bytes_of(p, n));
+    enc_raw(&f->gathered, p, n);
+    return 0;
+}
+
+/* Frames are gathered only while the feeder need not wait for input, so none is held back. */
+static int set_gathering(struct feeder *f, bool on)
+{
+    f->gathers = on;
+    return on || !f->gathered.n ? 0 : send_gathered(f, BYTES_NONE);
 }
 
 int feed_input_error(struct feeder *f, const struct split_record *s, int no)
@@ -111,15 +129,14 @@ int feed_read(struct feeder *f, struct volume_file *file, const struct split_rec
               uint64_t at, uint8_t **ret, size_t *ret_n)
 {
     size_t most = FEED_CHUNK - at % FS_BLOCK;
-    *ret = f->shm ? input_shm_acquire(f->shm, f->fd) : f->buf;
     int64_t k = 0;
-    if (*ret && file) {
-        k = volume_read_pinned(file, *ret, MIN(n, most), at);
-    } else if (*ret) {
-        ASSERT(at + n <= s->size);
+    ASSERT(file || at + n <= s->size);
+    /* Each piece of the shared memory costs the task a system call. */
+    *ret = f->gathers ? f->small + at : f->shm ? input_shm_acquire(f->shm, f->fd) : f->buf;
+    if (*ret)
+        k = file ? volume_read_pinned(file, *ret, MIN(n, most), at) : (int64_t)n;
+    if (*ret && !file && !f->gathers)
         memcpy(*ret, f->small + at, n);
-        k = (int64_t)n;
-    }
     if (k < 0)
         return feed_input_error(f, s, (int)-k);
     *ret_n = (size_t)k;
@@ -271,19 +288,17 @@ static int feed_segment_head(struct feeder *f, const struct split_record *s)
     return rc ? rc : feed_frame(f, TASK_SEGMENT, head.p, head.n);
 }
 
-/* Reads a small file whole into f->small, with one request in place of four. False: the split is something
- * else, or something is wrong with the file; feed_opened tells what. */
-static bool read_small(struct feeder *f, const struct split_record *s)
+/* Sets f->small to all of a small file. False: the split is something else, or something is wrong with the file;
+ * feed_opened tells what. */
+static bool read_small(struct feeder *f, uint32_t i)
 {
-    struct volume_attr attr;
-    bool near;
-    if (s->start > 0 || s->end != s->size || s->size > FS_INODE_STRIPE ||
-        volume_read_beginning(f->volume, s->ino, f->small, s->size, &attr, &near) < 0 ||
-        !is_pinned(f, s, &attr) ||
-        volume_access(f->volume, &attr, &f->a->who.reads, R_OK) < 0)
+    const struct volume_small_file *file = small_inputs_get(f, i);
+    if (!file || !is_pinned(f, &f->splits[i], &file->attr) ||
+        volume_access(f->volume, &file->attr, &f->a->who.reads, R_OK) < 0)
         return false;
-    f->attr = attr;
-    f->read_near += near ? s->size : 0;
+    f->small = file->p;
+    f->attr = file->attr;
+    f->read_near += file->is_near ? file->n : 0;
     return true;
 }
 
@@ -392,15 +407,17 @@ static int feed_segment(struct feeder *f, uint32_t i)
         return feed_input_error(f, s, -no);
     f->volume = from.v;
     f->container = false;
-    const bool small = read_small(f, s);
-    if ((!small || !f->attr.nlink) && is_deleted_item(f, s))
+    const bool small = read_small(f, i);
+    if (set_gathering(f, small && feed_batches(f->a->spec)))
+        return 1;
+    if (!small && is_deleted_item(f, s))
         return f->a->spec->incremental ? 0 : announce_deleted(f, s);
     int rc = small ? feed_file(f, NULL, i) : feed_opened(f, i);
     if (rc < 0 && is_deleted_item(f, s)) /* The next attempt goes on without it. */
         f->changed = false;
     if (rc == 0 && f->in_segment && !goes_on(f, i + 1))
         rc = feed_frame(f, TASK_SEGMENT_END, NULL, 0);
-    return rc;
+    return rc ? rc : set_gathering(f, small_inputs_has(f->small_inputs, i + 1));
 }
 
 /* The file of an item that needs no further run is not read. */
@@ -425,18 +442,19 @@ static int feed_all(struct feeder *f)
         rc = feed_frame(f, TASK_HEADER, f->a->map_header.p, f->a->map_header.n);
     f->detects = f->n_splits && input_is_examined(f->a->spec);
     f->buf = g_malloc(FEED_CHUNK);
-    f->small = g_malloc(FS_INODE_STRIPE);
+    f->small_inputs = small_inputs_create(f->a->spec);
     for (uint32_t i = 0; i < f->a->bounds.n && rc == 0; i++)
         rc = feed_frame(f, TASK_BOUND, f->a->bounds.keys[i].p, f->a->bounds.keys[i].n);
     for (uint32_t i = 0; i < f->n_splits && rc == 0 && !attempt_stopped(f->a); i++)
         rc = feed_input(f, i);
     g_free(TAKE(f->buf));
-    g_free(TAKE(f->small));
+    g_free(TAKE(f->small_inputs));
     for (guint i = 0; f->runs && i < f->runs->len && rc == 0; i++) {
         const struct fetched_run *r = &g_array_index(f->runs, struct fetched_run, i);
-        uint8_t p[16];
+        uint8_t p[TASK_RUN_BYTES];
         put_le64(p, r->off);
         put_le64(p + 8, r->bytes);
+        put_le32(p + 16, TASK_FILE + r->file);
         rc = feed_frame(f, TASK_RUN, p, sizeof p);
     }
     if (rc == 0 && !attempt_stopped(f->a))
@@ -454,6 +472,7 @@ static void *feeder_main(void *arg)
     volume_thread_cancel(&f->cancel);
     int rc = feed_all(f);
     f->error = f->stop ? 0 : MIN(rc, 0);
+    enc_finish(&f->gathered);
     close(f->fd);
     volume_thread_cancel(NULL);
     return NULL;

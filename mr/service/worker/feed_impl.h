@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * feed_impl.h - what feed.c and feed_table.c share. For the feeder's thread.
+ * feed_impl.h - what the files of the feeder share. For the feeder's thread.
  *
  * The functions return 0, an error with f->msg, or 1 if the task has gone away. `file` is NULL if the
  * whole file is in f->small.
@@ -14,6 +14,13 @@
 #define FEED_CHUNK  INPUT_SHM_PIECE /* read at a time, through a pipe, too */
 #define FEED_BEYOND KIB(64) /* the end of a split: only its last line's rest is wanted there */
 
+/* Whether small files are read and sent in batches. A map without a command gets through a file in less time than
+ * a request takes. Other maps may take long, and a file that is removed meanwhile is not to be given to them. */
+static inline bool feed_batches(const struct spec *s)
+{
+    return !s->each && !spec_runs(&s->map);
+}
+
 /* feed.c */
 int feed_frame(struct feeder *f, enum task_frame type, const void *p, size_t n);
 int feed_input_error(struct feeder *f, const struct split_record *s, int no);
@@ -25,6 +32,13 @@ int feed_lines(struct feeder *f, struct volume_file *file, const struct split_re
 int feed_bytes(struct feeder *f, struct volume_file *file, const struct split_record *s,
                uint64_t at, uint64_t end);
 int feed_members(struct feeder *f, struct volume_file *file, const struct split_record *s);
+
+/* small_inputs.c. Freed with g_free. */
+struct small_inputs *small_inputs_create(const struct spec *s);
+/* The file of split i from f->volume, valid until the next call. NULL: the split is not all of a small file, or
+ * that cannot be read so. */
+const struct volume_small_file *small_inputs_get(struct feeder *f, uint32_t i);
+bool small_inputs_has(const struct small_inputs *b, uint32_t i); /* without a request */
 
 /* feed_table.c. begins_segment: it does not continue the previous split of a sample. */
 int feed_table(struct feeder *f, struct volume_file *file, const struct split_record *s,

@@ -74,11 +74,10 @@ static int spawn(const char *path, int socket, pid_t *ret)
                              POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
     posix_spawn_file_actions_init(&actions);
     int no = posix_spawn_file_actions_adddup2(&actions, socket, START_SOCKET);
-    /* Occupies the low numbers, so that received descriptors lie above those that a task needs. */
-    for (int i = START_SOCKET + 1; i < START_FDS_MAX && no == 0; i++)
+    for (int i = START_SOCKET + 1; i < START_FDS_LOW && no == 0; i++)
         no = posix_spawn_file_actions_addopen(&actions, i, "/dev/null", O_RDWR, 0);
     if (no == 0)
-        no = posix_spawn_file_actions_addclosefrom_np(&actions, START_FDS_MAX);
+        no = posix_spawn_file_actions_addclosefrom_np(&actions, START_FDS_LOW);
     if (no == 0)
         no = posix_spawn(ret, path, &actions, &attr, argv, env);
     posix_spawn_file_actions_destroy(&actions);
@@ -92,7 +91,7 @@ static int launch(struct fork_server *s, const char *path)
     int ends[2];
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) < 0)
         return -errno;
-    int theirs = fcntl(ends[1], F_DUPFD_CLOEXEC, START_FDS_MAX), no = theirs < 0 ? -errno : 0;
+    int theirs = fcntl(ends[1], F_DUPFD_CLOEXEC, START_FDS_LOW), no = theirs < 0 ? -errno : 0;
     close(ends[1]);
     if (no == 0 && (setsockopt(ends[0], SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout) < 0 ||
                     setsockopt(ends[0], SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout) < 0))

@@ -6,15 +6,16 @@
 #include <string.h>
 #include "mr/service/worker/compress.h"
 
-#define CHUNK MIB(1)
+#define CHUNK          MIB(1)
+#define UNBUFFERED_MIN KIB(128) /* The file has a buffer, too. */
 
-static void write_out(struct output *o)
+static void write_bytes(struct output *o, const uint8_t *p, size_t n)
 {
     bool limited = o->a->spec->own_disk && !attempt_runs_items(o->a); /* Each item has its own limit. */
-    if (limited && o->off + o->n > o->a->spec->disk && !o->error)
+    if (limited && o->off + n > o->a->spec->disk && !o->error)
         o->error = -EFBIG;
-    for (size_t at = 0; at < o->n && !o->error;) {
-        int64_t k = volume_write(o->file, o->p + at, o->n - at, o->off, &o->a->who.owner);
+    for (size_t at = 0; at < n && !o->error;) {
+        int64_t k = volume_write(o->file, p + at, n - at, o->off, &o->a->who.owner);
         if (k <= 0) {
             o->error = k < 0 ? (int)k : -EIO;
             break;
@@ -23,12 +24,22 @@ static void write_out(struct output *o)
         o->off += (uint64_t)k;
         attempt_count_io(o->a, 0, (uint64_t)k);
     }
+}
+
+static void write_out(struct output *o)
+{
+    write_bytes(o, o->p, o->n);
     o->n = 0;
 }
 
 static void store(void *output, const uint8_t *p, size_t n)
 {
     struct output *o = output;
+    if (n >= UNBUFFERED_MIN) {
+        write_out(o);
+        write_bytes(o, p, n);
+        return;
+    }
     while (n) {
         size_t k = MIN(n, CHUNK - o->n);
         memcpy(o->p + o->n, p, k);

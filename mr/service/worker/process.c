@@ -133,6 +133,8 @@ static int spawn_task(struct process *p, const int *theirs)
     unsigned n = a->file_fd >= 0 ? 5 : 4, shm = p->has_shm ? n++ : 0;
     if (shm)
         fds[shm] = input_shm_reset(a->shm);
+    for (unsigned i = 0; i < a->n_map_files; i++)
+        fds[n++] = a->map_files[i];
     char **argv = make_argv(a, p->cgroup, (int)shm);
     uint32_t tasks = a->kind == TASK_MAP ? a->rec.maps : a->rec.reduces;
     char **env = task_environment(a->spec, a->job, a->name, a->number, a->rec.reduces,
@@ -187,6 +189,7 @@ static int process_spawn(struct process *p)
         no = spawn_task(p, theirs);
     for (int i = 0; i < N_PIPES; i++)
         close_fd(&theirs[i]);
+    attempt_close_map_files(a);
     if (no < 0) {
         cgroup_remove(TAKE(p->cgroup));
         if (no == -ESRCH) /* that is not the task's failure */

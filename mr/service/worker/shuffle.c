@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The reducer's side of the shuffle: sections of all maps into one scratch file. */
+/* The reducer's side of the shuffle: makes the sections of all maps readable for the task. */
 #include "mr/service/worker/attempt_impl.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <unistd.h>
 #include "cluster/base/fd.h"
 #include "mr/base/spill.h"
@@ -14,6 +15,7 @@
 #define FETCH_TRIES    4
 #define FETCH_PAUSE_MS 250 /* doubled each time */
 #define ASK_MS         10000
+#define IN_PLACE_MIN   KIB(64) /* Copying less costs no more than a descriptor. */
 
 /* Fetches a whole section and writes it at offset `at` of the file. *ret_local: our own disk
  * failed. */
@@ -50,32 +52,61 @@ static int fetch_section(struct attempt *a, uint32_t node, struct msg_fetch m, u
     return spill_check(a->file_fd, at, m.off);
 }
 
-/* The same from this node's own file, with one copy in the kernel instead of three. After any
- * failure fetch_section starts again, and finds the cause. */
-static bool copy_section(struct attempt *a, const struct msg_fetch *m, uint64_t at,
-                         uint64_t *ret_bytes)
+/* The reduces of a node take up to an eighth of its descriptors. Up to three times job-slots may run. */
+static unsigned map_files_max(const struct attempt *a)
 {
-    g_autofree char *path = spill_path(a->s, m->job, m->epoch, m->task, m->attempt);
-    struct spill_index x = {0};
-    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-    if (fd < 0)
-        return false;
-    bool ok = spill_index_read(fd, &x) == 0 && m->partition < x.partitions;
-    const struct spill_section section = ok ? x.sections[m->partition] : (struct spill_section){0};
-    off_t from = (off_t)section.off, to = (off_t)at, end = (off_t)(at + section.bytes);
+    struct rlimit descriptors = {0};
+    (void)getrlimit(RLIMIT_NOFILE, &descriptors);
+    return (unsigned)MIN(descriptors.rlim_cur / 8 / 3 / MAX(a->s->o.slots, 1), TASK_MAP_FILES_MAX);
+}
+
+static bool copy_section(struct attempt *a, int fd, const struct spill_section *s, uint64_t at)
+{
+    off_t from = (off_t)s->off, to = (off_t)at, end = (off_t)(at + s->bytes);
+    bool ok = true;
     while (ok && to < end) {
         ok = !attempt_stopped(a) && attempt_has_space(a, 0) &&
              copy_file_range(fd, &from, a->file_fd, &to, MIN((size_t)(end - to), FETCH_BYTES), 0) >
                  0;
         attempt_touch(a);
     }
+    return ok && spill_check(a->file_fd, at, s->bytes) == 0;
+}
+
+static bool check_section(struct attempt *a, int fd, const struct spill_section *s)
+{
+    const bool ok = !attempt_stopped(a) && spill_check(fd, s->off, s->bytes) == 0;
+    attempt_touch(a);
+    return ok;
+}
+
+/* As fetch_section, from this node's own file. The task merges a large section where it lies. After any failure
+ * fetch_section starts again, and finds the cause. */
+static bool take_own_section(struct attempt *a, const struct msg_fetch *m, struct fetched_run *run)
+{
+    g_autofree char *path = spill_path(a->s, m->job, m->epoch, m->task, m->attempt);
+    struct spill_index x = {0};
+    int fd __attribute__((cleanup(close_fd))) = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+    const bool exists = fd >= 0 && spill_index_read(fd, &x) == 0 && m->partition < x.partitions;
+    const struct spill_section s = exists ? x.sections[m->partition] : (struct spill_section){0};
     spill_index_finish(&x);
-    close(fd);
-    if (!ok || spill_check(a->file_fd, at, section.bytes) < 0)
+    const bool stays = s.bytes >= IN_PLACE_MIN && a->n_map_files < map_files_max(a);
+    if (!exists || !(stays ? check_section(a, fd, &s) : copy_section(a, fd, &s, run->off)))
         return false;
-    a->bytes_in += section.bytes;
-    *ret_bytes = section.bytes;
+    if (stays) {
+        a->map_files[a->n_map_files++] = fd;
+        fd = -1;
+        *run = (struct fetched_run){.off = s.off, .file = a->n_map_files};
+    }
+    a->bytes_in += s.bytes;
+    run->bytes = s.bytes;
     return true;
+}
+
+void attempt_close_map_files(struct attempt *a)
+{
+    while (a->n_map_files > 0)
+        close_fd(&a->map_files[--a->n_map_files]);
 }
 
 /* Tells the coordinator that this map's output cannot be fetched. If somebody else changes the
@@ -95,7 +126,8 @@ static void shuffle_blame(struct attempt *a, struct state_task *map)
                     map->rec.index);
 }
 
-static int fetch_map(struct attempt *a, struct state_task *map, uint64_t at, uint64_t *ret_bytes)
+/* run->off: the end of file_fd. */
+static int fetch_map(struct attempt *a, struct state_task *map, struct fetched_run *run)
 {
     const struct attempt_record *won = task_attempt(&map->rec, map->rec.winner);
     struct msg_fetch m = {
@@ -106,12 +138,12 @@ static int fetch_map(struct attempt *a, struct state_task *map, uint64_t at, uin
         .partition = a->task,
         .len = (uint32_t)FETCH_BYTES,
     };
-    if (won && won->node == a->s->o.node && copy_section(a, &m, at, ret_bytes))
+    if (won && won->node == a->s->o.node && take_own_section(a, &m, run))
         return 0;
     bool local = false;
     int rc = -ERR_NOT_FOUND;
     for (int i = 0, pause = FETCH_PAUSE_MS; won && i < FETCH_TRIES; i++, pause *= 2) {
-        rc = fetch_section(a, won->node, m, at, ret_bytes, &local);
+        rc = fetch_section(a, won->node, m, run->off, &run->bytes, &local);
         if (rc == 0 || rc == -ERR_CANCELED || rc == -ERR_NOT_FOUND || rc == -ERR_CORRUPT || local)
             break;
         struct pollfd p = {a->cancel.fd, POLLIN, 0};
@@ -131,17 +163,18 @@ static int fetch_map(struct attempt *a, struct state_task *map, uint64_t at, uin
 
 int attempt_fetch(struct attempt *a, struct state_task *maps, uint32_t n, GArray *ret)
 {
-    uint64_t at = 0;
+    uint64_t at = 0, total = 0;
     for (uint32_t i = 0; i < n; i++) {
         struct fetched_run r = {.off = at};
-        int rc = fetch_map(a, &maps[i], at, &r.bytes);
+        int rc = fetch_map(a, &maps[i], &r);
         if (rc < 0)
             return rc;
-        at += r.bytes;
+        at += r.file ? 0 : r.bytes;
+        total += r.bytes;
         g_array_append_val(ret, r);
     }
-    a->bytes_total = at;
-    attempt_count(a, bytes_str("raftfs\tshuffle-bytes"), at, false);
+    a->bytes_total = total;
+    attempt_count(a, bytes_str("raftfs\tshuffle-bytes"), total, false);
     return 0;
 }
 
@@ -174,7 +207,7 @@ int attempt_fetch_candidates(struct attempt *a, const struct state_task *reduces
     uint64_t at = 0;
     for (uint32_t i = 0; i < a->task; i++) {
         const struct task_record *t = &reduces[i].rec;
-        const struct fetched_run r = {at, t->out_bytes};
+        const struct fetched_run r = {.off = at, .bytes = t->out_bytes};
         if (!t->winner)
             return errmsg_set(&a->msg, -ERR_NOT_FOUND, "r-%05u runs again", i);
         int no = copy_output(a, t, at);

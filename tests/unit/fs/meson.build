@@ -39,7 +39,7 @@ fs_writeback = {'clone': ['all'], 'contention': ['all'], 'inode_numbers': ['all'
 foreach path : [
   'model', 'restored', 'session_recovery', 'snapshot_access', 'snapshot_diff', 'snapshots', 'threads',
   'salvage/damaged_files', 'salvage/salvage',
-  'file/files', 'file/pinned', 'file/races',
+  'file/files', 'file/pinned', 'file/small_files', 'file/races',
   'tree/names', 'tree/placement', 'tree/privilege', 'tree/snapdir',
   'prefetch/prefetch', 'prefetch/prefetch_model',
   'lock/lock_delegation', 'lock/locks', 'lock/range', 'lock/waiters', 'lock/waiting',

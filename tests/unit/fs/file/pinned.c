@@ -176,30 +176,4 @@ TEST(a_reader_gets_what_was_added_to_the_file_since_its_first_read)
     rig_finish(&r);
 }
 
-TEST(a_small_file_and_its_attributes_take_one_request)
-{
-    struct pair p = pair_with_file(O_RDWR);
-    struct volume_attr a;
-    char text[5];
-    bool near;
-    put(p.f, "hello", 0);
-    T_OK(volume_flush(p.f));
-    unsigned before = fake_reads(p.b.client);
-    T_OK(volume_read_beginning(p.b.v, p.ino, text, sizeof text, &a, &near));
-    assert_int_equal(fake_reads(p.b.client) - before, 1);
-    assert_int_equal(memcmp(text, "hello", sizeof text), 0);
-    assert_int_equal(a.size, sizeof text);
-    pair_end(&p);
-}
-
-TEST(a_small_file_without_a_name_is_not_read)
-{
-    struct pair p = pair_with_file(O_RDWR);
-    struct volume_attr a;
-    bool near;
-    T_OK(volume_unlink(p.a.v, FS_ROOT, "f", &root));
-    assert_int_equal(volume_read_beginning(p.b.v, p.ino, NULL, 0, &a, &near), -ESTALE);
-    pair_end(&p);
-}
-
 T_MAIN()

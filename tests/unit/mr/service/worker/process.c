@@ -43,6 +43,28 @@ TEST(lines_of_any_length_reach_a_built_in_map)
     rig_end(&g);
 }
 
+/* Small ones are read in batches, which a larger file, their number and their bytes all end. */
+TEST(files_of_any_size_reach_a_built_in_map_in_their_order)
+{
+    static const unsigned sizes[] = {KIB(1), KIB(64), KIB(64) + 1, KIB(128), KIB(128) + 1};
+    struct rig g;
+    struct rng rng = t_rng();
+    g_autoptr(GString) all = g_string_new(NULL);
+    rig_begin(&g, 1);
+    rig_mkdir(&g, "/in");
+    for (unsigned i = 0; i < 300; i++) {
+        const unsigned size = i < 200 ? i % 50 : sizes[rng_below(&rng, ARRAY_LEN(sizes))];
+        g_autofree char *path = g_strdup_printf("/in/%03u", i);
+        g_autofree char *text = g_strnfill(size, (char)('a' + i % 26));
+        rig_write(&g, path, text, size);
+        g_string_append_printf(all, size ? "%s\n" : "%s", text);
+    }
+    T_OK(rig_submit(&g, "all", "input: /in\nmap: @identity\n"));
+    assert_string_equal(rig_wait(&g, "all"), "done");
+    assert_true(strcmp(rig_output(&g, "all"), all->str) == 0);
+    rig_end(&g);
+}
+
 /* A match is looked for with a NUL behind the record, where the memory of the input may end. */
 TEST(records_of_a_fixed_length_are_searched_up_to_the_end_of_the_input)
 {

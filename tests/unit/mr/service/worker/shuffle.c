@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Map output that another node holds, and gives back otherwise than it was written. */
+/* How a reduce gets map output: from another node, which may give back something else, or from its own. */
 #include "mr/service/service_impl.h"
+#include "mr/task/taskio.h"
 #include "tests/unit/mr/rig.h"
 
 #include <string.h>
@@ -73,6 +74,46 @@ TEST(map_output_that_its_disk_has_damaged_is_made_again)
 TEST(map_output_that_comes_with_more_than_there_is_is_made_again)
 {
     expect_made_again(send_more);
+}
+
+/* One node; each of so many maps writes 200 KB, which the reduce merges where it lies. Returns the sorted lines. */
+static char *begin_large_maps(struct rig *g, unsigned maps)
+{
+    GString *sorted = g_string_new(NULL);
+    rig_begin(g, 1);
+    rig_mkdir(g, "/in");
+    for (unsigned map = 0; map < maps; map++) {
+        g_autoptr(GString) text = g_string_new(NULL);
+        g_autofree char *path = g_strdup_printf("/in/%u", map);
+        for (unsigned line = 0; line < 200; line++) {
+            g_string_append_printf(text, "%01000u\n", line * maps + map);
+            g_string_append_printf(sorted, "%01000u\n", map * 200 + line);
+        }
+        rig_write(g, path, text->str, text->len);
+    }
+    return g_string_free(sorted, FALSE);
+}
+
+TEST(more_map_files_than_a_task_can_be_given_are_all_merged)
+{
+    struct rig g;
+    g_autofree char *sorted = begin_large_maps(&g, TASK_MAP_FILES_MAX + 3);
+    T_OK(rig_submit(&g, "x", "input: /in\nsplit: file\nreduce: @sort\nreduces: 2\n"));
+    assert_string_equal(rig_wait(&g, "x"), "done");
+    assert_true(strcmp(rig_output(&g, "x"), sorted) == 0);
+    rig_end(&g);
+}
+
+TEST(a_reduce_command_inherits_no_map_file)
+{
+    struct rig g;
+    g_free(begin_large_maps(&g, 3));
+    T_OK(rig_submit(&g, "x",
+                    "input: /in\nsplit: file\nreduces: 1\n"
+                    "reduce: wc -l; ls -l /proc/$$/fd/ | grep -c /m-0; true\n"));
+    assert_string_equal(rig_wait(&g, "x"), "done");
+    assert_string_equal(rig_output(&g, "x"), "600\n0\n");
+    rig_end(&g);
 }
 
 T_MAIN()
