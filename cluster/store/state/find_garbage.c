@@ -23,6 +23,7 @@
 #define MERGE_TABLES    3
 #define MERGE_TIMES     8
 #define MERGE_BYTES_MIN MIB(1)
+#define DOWN_BYTES_MAX  MIB(64) /* twice the level that RocksDB would move it to */
 
 struct thresholds {
     uint64_t deletions, references; /* fewer in a compaction's tables are left alone */
@@ -177,8 +178,8 @@ static struct choice choose(const struct pass *p)
     return best;
 }
 
-/* Moving level 0 down rewrites the whole next level, up to 32 MiB, however small the flushes were. That is
- * welcome only if deletions in level 0 take needed space or slow scans down. */
+/* Moving level 0 down rewrites the whole next level in use, however small the flushes were. That is welcome only if
+ * deletions in level 0 take needed space or slow scans down, and if that level is not large. */
 static struct choice choose_level_0(const struct pass *p)
 {
     const struct table_list *l = &p->tables;
@@ -186,8 +187,9 @@ static struct choice choose_level_0(const struct pass *p)
         return (struct choice){0};
     const struct compaction merge = table_list_plan_merge(l);
     const struct compaction down = table_list_plan(l, 0, l->first[1]);
-    const bool merges = !p->urgent && sum_up(p, 0, l->first[1], ROCKS_NO_SNAPSHOT).passed == 0 &&
-                        down.bytes >= MAX(MERGE_TIMES * merge.bytes, MERGE_BYTES_MIN);
+    const bool is_wanted = p->urgent || sum_up(p, 0, l->first[1], ROCKS_NO_SNAPSHOT).passed > 0;
+    const bool merges =
+        down.bytes >= MAX(MERGE_TIMES * merge.bytes, is_wanted ? DOWN_BYTES_MAX : MERGE_BYTES_MIN);
     const struct compaction plan = merges ? merge : down;
     const bool is_due = merges || l->first[1] > MERGE_TABLES;
     return (struct choice){.plan = plan,

@@ -151,7 +151,7 @@ static unsigned count_tables(const char *dir)
     g_autoptr(GDir) listing = g_dir_open(dir, 0, NULL);
     unsigned n = 0;
     for (const char *name; (name = g_dir_read_name(listing)) != NULL;)
-        n += g_str_has_suffix(name, ".sst");
+        n += g_str_has_suffix(name, ".sst") ? 1 : 0;
     return n;
 }
 

@@ -124,11 +124,13 @@ TEST(a_store_that_has_grown_writes_larger_files_without_being_opened_again)
     rocksdb_t *db = open_db(t_path(t_tmpdir(), "store"));
     struct rocks_tuned tuned = {0};
     rocks_tune(db, of_blobs(TIB(1)), &tuned);
+    put_mib(db, UINT_MAX);
+    flush_db(db); /* A memtable keeps the size for which its filter was made. */
     for (unsigned i = 0; i < tuned.settings.flush_bytes / MIB(1); i++)
         put_mib(db, i);
     flush_db(db);
     assert_true(rocks_size(db).blobs >= MIB(64));
-    assert_int_equal(rocks_number(db, "rocksdb.num-blob-files"), 1);
+    assert_int_equal(rocks_number(db, "rocksdb.num-blob-files"), 2);
     rocks_untune(&tuned);
     rocksdb_close(db);
 }
