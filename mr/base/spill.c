@@ -334,16 +334,13 @@ static int next_block(struct spill_reader *r)
     return 0;
 }
 
-int spill_check(int fd, uint64_t off, uint64_t bytes)
+int spill_check_next(struct spill_reader *r)
 {
-    struct spill_reader r;
     struct block b;
-    int rc = 0;
-    spill_reader_init(&r, fd, off, bytes);
-    while (rc == 0 && r.off < r.end)
-        rc = read_block(&r, &b);
-    spill_reader_finish(&r);
-    return rc;
+    if (r->off == r->end)
+        return 0;
+    int rc = read_block(r, &b);
+    return rc < 0 ? rc : 1;
 }
 
 static bool get_varint(struct spill_reader *r, uint32_t *ret)

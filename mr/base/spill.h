@@ -72,10 +72,9 @@ struct spill_reader {
     size_t raw_len, raw_cap, stored_cap, at;
     uint32_t left; /* records in the block */
 };
-/* Whether the blocks of a section are as they were written: else -ERR_CORRUPT. Does not look at the
- * records. */
-NODISCARD int spill_check(int fd, uint64_t off, uint64_t bytes);
 void spill_reader_init(struct spill_reader *r, int fd, uint64_t off, uint64_t bytes);
 void spill_reader_finish(struct spill_reader *r);
 /* 1 and a record borrowed until the next call, 0 at the end, or an error. */
 NODISCARD int spill_next(struct spill_reader *r, struct record *ret);
+/* In place of that: 1 if the next block is as it was written, 0 at the end, or an error. Does not look at the records. */
+NODISCARD int spill_check_next(struct spill_reader *r);

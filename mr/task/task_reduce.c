@@ -56,12 +56,14 @@ static int reduce_read_sources(struct reduce *r)
             return rc;
         if (type == TASK_END)
             return 0;
-        if (type != TASK_RUN || n != sizeof p)
+        if (type != TASK_RUN || (n != sizeof p && n != TASK_RUN_HEAD))
             return errmsg_set(&r->t->msg, -ERR_INVALID, "frame '%c' among runs", type);
         rc = task_read_body(r->t, p, n);
         if (rc < 0)
             return rc;
-        struct merge_source s = {(int)get_le32(p + 16), get_le64(p), get_le64(p + 8)};
+        struct merge_source s = {TASK_FILE, get_le64(p), get_le64(p + 8)};
+        if (n > TASK_RUN_HEAD)
+            s.fd = (int)get_le32(p + TASK_RUN_HEAD);
         if (s.bytes)
             g_array_append_val(r->sources, s);
     }

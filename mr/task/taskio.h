@@ -10,8 +10,9 @@
  *   fd 4  a regular file: the map output to write, or the fetched sections to merge
  *   fd 5+ of a reduce: the output of maps that ran on this node, for reading
  *
- * A map that feeds neither a pipe nor a library gets most of its input through memory that the worker
- * shares with it (--tray names the descriptor). A frame says which piece is filled. The task works on the
+ * A map that feeds neither a pipe nor a library gets its input, but for batches of small files, through
+ * memory that the worker shares with it (--tray names the descriptor).
+ * A frame says which piece is filled. The task works on the
  * text where it lies, may change it, and writes one byte to fd 0, then a socket, when the worker may fill the
  * piece anew. Pieces are filled and given back in turn.
  *
@@ -59,7 +60,7 @@ enum task_frame {
     TASK_PIECE = 'p', /* u32 offset in the shared memory, u32 length: the same as DATA */
     TASK_BINARY = 'y', /* after the data: that was a binary file, not lines (mr/base/binary.h) */
     TASK_SEGMENT_END = 'e',
-    TASK_RUN = 'r', /* u64 offset, u64 bytes, u32 descriptor: a section to merge */
+    TASK_RUN = 'r', /* u64 offset, u64 bytes, and u32 descriptor unless 4: a section to merge */
     TASK_END = 'z',
     /* Both ways: a header row with its line end (mr/service/header_row.h). A task sends its own in
      * pieces. A reduce gets that of the maps before the runs, if spec_passes_header. */
@@ -96,6 +97,7 @@ enum task_item {
 #define TASK_SKIPPED_COUNTER "raftfs\tskipped-records"
 
 #define TASK_ATTRIBUTES_BYTES 12
+#define TASK_RUN_HEAD 16 /* An older worker sends no more, and may run this program after an upgrade. */
 #define TASK_RUN_BYTES 20
 #define TASK_MAP_FILES_MAX 240 /* One message carries 253 descriptors at most. */
 #define TASK_SEGMENT_HEAD 16       /* before the path */

@@ -454,8 +454,8 @@ static int feed_all(struct feeder *f)
         uint8_t p[TASK_RUN_BYTES];
         put_le64(p, r->off);
         put_le64(p + 8, r->bytes);
-        put_le32(p + 16, TASK_FILE + r->file);
-        rc = feed_frame(f, TASK_RUN, p, sizeof p);
+        put_le32(p + TASK_RUN_HEAD, TASK_FILE + r->file);
+        rc = feed_frame(f, TASK_RUN, p, r->file ? sizeof p : TASK_RUN_HEAD);
     }
     if (rc == 0 && !attempt_stopped(f->a))
         rc = feed_frame(f, TASK_END, NULL, 0);

@@ -17,6 +17,17 @@
 #define ASK_MS         10000
 #define IN_PLACE_MIN   KIB(64) /* Copying less costs no more than a descriptor. */
 
+static int check_section(struct attempt *a, int fd, uint64_t off, uint64_t bytes)
+{
+    struct spill_reader r;
+    int rc;
+    spill_reader_init(&r, fd, off, bytes);
+    while ((rc = attempt_stopped(a) ? -ERR_CANCELED : spill_check_next(&r)) > 0)
+        attempt_touch(a);
+    spill_reader_finish(&r);
+    return rc;
+}
+
 /* Fetches a whole section and writes it at offset `at` of the file. *ret_local: our own disk
  * failed. */
 static int fetch_section(struct attempt *a, uint32_t node, struct msg_fetch m, uint64_t at,
@@ -49,15 +60,15 @@ static int fetch_section(struct attempt *a, uint32_t node, struct msg_fetch m, u
         attempt_touch(a);
     }
     *ret_bytes = m.off;
-    return spill_check(a->file_fd, at, m.off);
+    return check_section(a, a->file_fd, at, m.off);
 }
 
-/* The reduces of a node take up to an eighth of its descriptors. Up to three times job-slots may run. */
+/* The reduces of a node take up to a 32nd of its descriptors. Up to three times job-slots may run. */
 static unsigned map_files_max(const struct attempt *a)
 {
     struct rlimit descriptors = {0};
     (void)getrlimit(RLIMIT_NOFILE, &descriptors);
-    return (unsigned)MIN(descriptors.rlim_cur / 8 / 3 / MAX(a->s->o.slots, 1), TASK_MAP_FILES_MAX);
+    return (unsigned)MIN(descriptors.rlim_cur / 32 / 3 / MAX(a->s->o.slots, 1), TASK_MAP_FILES_MAX);
 }
 
 static bool copy_section(struct attempt *a, int fd, const struct spill_section *s, uint64_t at)
@@ -70,14 +81,7 @@ static bool copy_section(struct attempt *a, int fd, const struct spill_section *
                  0;
         attempt_touch(a);
     }
-    return ok && spill_check(a->file_fd, at, s->bytes) == 0;
-}
-
-static bool check_section(struct attempt *a, int fd, const struct spill_section *s)
-{
-    const bool ok = !attempt_stopped(a) && spill_check(fd, s->off, s->bytes) == 0;
-    attempt_touch(a);
-    return ok;
+    return ok && check_section(a, a->file_fd, at, s->bytes) == 0;
 }
 
 /* As fetch_section, from this node's own file. The task merges a large section where it lies. After any failure
@@ -91,7 +95,7 @@ static bool take_own_section(struct attempt *a, const struct msg_fetch *m, struc
     const struct spill_section s = exists ? x.sections[m->partition] : (struct spill_section){0};
     spill_index_finish(&x);
     const bool stays = s.bytes >= IN_PLACE_MIN && a->n_map_files < map_files_max(a);
-    if (!exists || !(stays ? check_section(a, fd, &s) : copy_section(a, fd, &s, run->off)))
+    if (!exists || !(stays ? check_section(a, fd, s.off, s.bytes) == 0 : copy_section(a, fd, &s, run->off)))
         return false;
     if (stays) {
         a->map_files[a->n_map_files++] = fd;

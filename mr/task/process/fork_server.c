@@ -69,8 +69,8 @@ static void become_task(struct request *r, int *ret_argc, char ***ret_argv)
     char *at = r->text;
     sigset_t none;
     setsid();
-    for (unsigned i = 0; i < r->n_fds;
-         i++) /* they ascend, so none is overwritten before its turn */
+    /* They ascend, so none is overwritten before its turn. */
+    for (unsigned i = 0; i < r->n_fds; i++)
         dup2(r->fds[i], (int)i);
     syscall(SYS_close_range, r->n_fds, ~0u, 0u);
     sigemptyset(&none);

@@ -72,12 +72,13 @@ TEST(holes_read_as_zeros)
     pair_end(&p);
 }
 
-TEST(several_files_are_given_up_if_the_cluster_is_silent)
+TEST(several_files_are_given_up_if_their_request_gets_no_answer)
 {
     begin();
-    fake_silence(p.k, true);
+    const struct key row = key_inode(files[0].ino);
+    fake_mute(p.b.client, key_view(&row));
     T_ERRNO(ETIMEDOUT, volume_read_small_files(p.b.v, files, FILES));
-    fake_silence(p.k, false);
+    fake_mute(p.b.client, BYTES_NONE);
     pair_end(&p);
 }
 
