@@ -62,7 +62,7 @@ struct net_conn;
 
 struct net_handler {
     void (*on_open)(void *ctx, struct net_conn *c, const struct net_peer *peer, bool dialed);
-    /* body is borrowed for the call; frames are valid (magic, checksums, bounds). */
+    /* body is borrowed for the call, but see net_conn.frame; frames are valid (magic, checksums, bounds). */
     void (*on_frame)(void *ctx, struct net_conn *c, unsigned type, uint64_t id, struct bytes body);
     void (*on_close)(void *ctx, struct net_conn *c, int err);
     void *ctx;

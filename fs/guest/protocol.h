@@ -234,9 +234,8 @@ enum guest_lease_subject {
 };
 struct guest_lease_in {
     uint16_t wants_leases; /* else the reply only tells the present state */
-    uint16_t
-        cached_calls; /* of this thread, that the mount has answered since its last GUEST_LEASE */
-    uint32_t subject; /* of the first item */
+    uint16_t cached_calls; /* of this thread, that the mount has answered and not reported yet */
+    uint32_t subject;      /* of the first item */
 };
 /* A NUL-terminated name follows, which is empty if `parent` is 0. */
 struct guest_lease_item {

@@ -39,7 +39,7 @@ struct request {
 struct request *request_create(struct node *n, struct conn *c, uint64_t id, unsigned type,
                                struct bytes body);
 void request_destroy(struct request *r);
-/* It has to wait: its body is copied, if that was not done. False: too much waits already. */
+/* It has to wait: it keeps its body (buf_share), if that was not done. False: too much waits already. */
 NODISCARD bool request_keep(struct request *r, struct bytes body);
 /* Turns r into the request that its body contains. Views of the old body become invalid. */
 void request_unwrap(struct request *r, unsigned type, struct bytes inner);

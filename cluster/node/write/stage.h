@@ -103,7 +103,7 @@ void stages_continue(struct group *g, struct request *r, enum write_stage first)
 /* Passes w through this stage alone. Returns 0, STAGE_TAKEN or an error. */
 NODISCARD int stage_pass(struct group *g, struct write_request *w, enum write_stage stage);
 
-/* Copies w's body, and takes over its request, or creates one if it has a connection.
+/* Keeps w's body (buf_share), and takes over its request, or creates one if it has a connection.
  * NULL: a limit is reached, and nothing was done. */
 NODISCARD struct parked *stage_park(struct group *g, const struct write_request *w,
                                     enum write_stage stage);
