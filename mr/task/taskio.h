@@ -10,9 +10,8 @@
  *   fd 4  a regular file: the map output to write, or the fetched sections to merge
  *   fd 5+ of a reduce: the output of maps that ran on this node, for reading
  *
- * A map that feeds neither a pipe nor a library gets its input, but for batches of small files, through
- * memory that the worker shares with it (--tray names the descriptor).
- * A frame says which piece is filled. The task works on the
+ * A map that feeds neither a pipe nor a library gets its input, except batches of small files, through memory that
+ * the worker shares with it (--tray names the descriptor). A frame says which piece is filled. The task works on the
  * text where it lies, may change it, and writes one byte to fd 0, then a socket, when the worker may fill the
  * piece anew. Pieces are filled and given back in turn.
  *
