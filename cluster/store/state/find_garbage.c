@@ -190,6 +190,9 @@ static struct choice choose_level_0(const struct pass *p)
     const bool is_wanted = p->urgent || sum_up(p, 0, l->first[1], ROCKS_NO_SNAPSHOT).passed > 0;
     const bool merges =
         down.bytes >= MAX(MERGE_TIMES * merge.bytes, is_wanted ? DOWN_BYTES_MAX : MERGE_BYTES_MIN);
+    /* A merge would keep the deletions here for good. RocksDB moves them to a small level at ROCKS_L0_COMPACT. */
+    if (merges && is_wanted)
+        return (struct choice){0};
     const struct compaction plan = merges ? merge : down;
     const bool is_due = merges || l->first[1] > MERGE_TABLES;
     return (struct choice){.plan = plan,
