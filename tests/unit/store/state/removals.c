@@ -35,18 +35,23 @@ static void settle_urgently(struct store *s)
     s->short_of_room = false;
 }
 
-/* Its tables are in the last level. */
-static struct store *with_items_in(const char *dir)
+static void put_items(struct store *s, unsigned first, unsigned end)
 {
     static uint8_t data[DATA_BYTES];
-    struct store *s = open_store(dir);
     struct rng rng = t_rng();
-    for (unsigned item = 0; item < ITEMS; item++) {
+    for (unsigned item = first; item < end; item++) {
         for (size_t at = 0; at < DATA_BYTES; at += 8)
             put_le64(data + at, rng_next(&rng));
         for (unsigned row = 0; row <= TINY_ROWS; row++)
             write_row(s, STORE_PUT, item, row, bytes_of(data, row == 0 ? DATA_BYTES : 8));
     }
+}
+
+/* Its tables are in the last level. */
+static struct store *with_items_in(const char *dir)
+{
+    struct store *s = open_store(dir);
+    put_items(s, 0, ITEMS);
     for (unsigned row = 0; row < ROCKS_DELETES_FEW; row++)
         write_row(s, STORE_DELETE, ITEMS, row, BYTES_NONE);
     settle_urgently(s);
@@ -115,6 +120,51 @@ TEST(on_a_nearly_full_disk_a_few_removals_give_their_space_back)
     assert_true(stored(s) >= before);
     settle_urgently(s);
     assert_in_range(stored(s), 0, before - STORE_BYTES / 25);
+    s->ops->close(s);
+}
+
+/* Each flush overlaps the first `items`. The collector has too little room to rewrite those. */
+static void flush_on_a_full_disk(struct store *s, unsigned items)
+{
+    write_row(s, STORE_PUT, 0, 1, BYTES_NONE);
+    write_row(s, STORE_PUT, items, 1, BYTES_NONE);
+    T_OK(flush(s));
+    s->short_of_room = true;
+    s->ops->collect(s, MIB(4));
+}
+
+TEST(four_flushes_on_a_full_disk_free_a_store_that_is_larger_than_the_room)
+{
+    struct store *s = with_items();
+    for (unsigned i = 0; i < 4; i++) {
+        for (unsigned item = i; item < ITEMS; item += 4)
+            write_row(s, STORE_DELETE, item, 0, BYTES_NONE);
+        flush_on_a_full_disk(s, ITEMS);
+    }
+    assert_in_range(stored(s), 0, STORE_BYTES / 10);
+    s->ops->close(s);
+}
+
+TEST(four_flushes_on_a_full_disk_free_new_rows_without_rewriting_a_large_store)
+{
+    enum { ALL = 4 * ITEMS, NEW = 200 };
+    struct store *s = with_items();
+    for (unsigned end = 2 * ITEMS; end <= ALL; end += ITEMS) {
+        put_items(s, end - ITEMS, end);
+        for (unsigned row = 0; row < ROCKS_DELETES_FEW; row++)
+            write_row(s, STORE_DELETE, end, row, BYTES_NONE);
+        settle_urgently(s);
+    }
+    const uint64_t old = stored(s), before = bytes_written();
+    put_items(s, ALL, ALL + NEW);
+    flush_on_a_full_disk(s, ALL);
+    for (unsigned i = 0; i < 3; i++) {
+        for (unsigned item = ALL + i; item < ALL + NEW; item += 3)
+            write_row(s, STORE_DELETE, item, 0, BYTES_NONE);
+        flush_on_a_full_disk(s, ALL);
+    }
+    assert_in_range(stored(s), 0, old + NEW * DATA_BYTES / 10);
+    assert_in_range(bytes_written() - before, 0, 2 * NEW * DATA_BYTES);
     s->ops->close(s);
 }
 
