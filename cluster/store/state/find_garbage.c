@@ -23,7 +23,6 @@
 #define MERGE_TABLES    3
 #define MERGE_TIMES     8
 #define MERGE_BYTES_MIN MIB(1)
-#define DOWN_BYTES_MAX  MIB(64) /* twice the level that RocksDB would move it to */
 
 struct thresholds {
     uint64_t deletions, references; /* fewer in a compaction's tables are left alone */
@@ -178,25 +177,27 @@ static struct choice choose(const struct pass *p)
     return best;
 }
 
-/* Moving level 0 down rewrites the whole next level in use, however small the flushes were. That is welcome only if
- * deletions in level 0 take needed space or slow scans down, and if that level is not large. */
+/* Moving level 0 down rewrites the whole next level, up to 32 MiB, however small the flushes were. That is welcome if
+ * deletions in level 0 take needed space or slow scans down. A move does not wait for room: it may be the only way to
+ * get some, and its output may be far smaller than its input. */
 static struct choice choose_level_0(const struct pass *p)
 {
     const struct table_list *l = &p->tables;
     if (l->first[1] < MERGE_TABLES)
         return (struct choice){0};
     const struct compaction merge = table_list_plan_merge(l);
-    const struct compaction down = table_list_plan(l, 0, l->first[1]);
+    struct compaction down = table_list_plan(l, 0, l->first[1]);
     const bool is_wanted = p->urgent || sum_up(p, 0, l->first[1], ROCKS_NO_SNAPSHOT).passed > 0;
-    const bool merges =
-        down.bytes >= MAX(MERGE_TIMES * merge.bytes, is_wanted ? DOWN_BYTES_MAX : MERGE_BYTES_MIN);
-    /* A merge would keep the deletions here for good. RocksDB moves them to a small level at ROCKS_L0_COMPACT. */
-    if (merges && is_wanted)
-        return (struct choice){0};
-    const struct compaction plan = merges ? merge : down;
-    const bool is_due = merges || l->first[1] > MERGE_TABLES;
-    return (struct choice){.plan = plan,
-                           .gain = is_due && !plan.busy && plan.bytes <= collector_room()};
+    if (!is_wanted && down.bytes >= MAX(MERGE_TIMES * merge.bytes, MERGE_BYTES_MIN) &&
+        merge.bytes <= collector_room())
+        return (struct choice){.plan = merge, .gain = !merge.busy};
+    /* The next level in use may be the whole store. Then RocksDB has an empty one above it. */
+    const uint64_t base = rocks_number(p->db, "rocksdb.base-level");
+    if (base < down.level) {
+        down = merge;
+        down.level = (unsigned)base;
+    }
+    return (struct choice){.plan = down, .gain = l->first[1] > MERGE_TABLES && !down.busy};
 }
 
 bool find_garbage(struct pass *p)
