@@ -124,7 +124,7 @@ static int read_round(struct volume *v, struct wanted *wanted, unsigned *n)
 
 int volume_read_small_files(struct volume *v, struct volume_small_file *files, unsigned n)
 {
-    g_autofree struct wanted *wanted = g_new(struct wanted, n);
+    struct wanted *wanted = g_new(struct wanted, n);
     const struct patience before = n > 1 ? patience_begin(PATIENCE_MS) : (struct patience){0};
     int rc = 0;
     for (unsigned i = 0; i < n; i++)
@@ -133,5 +133,6 @@ int volume_read_small_files(struct volume *v, struct volume_small_file *files, u
         rc = read_round(v, wanted, &left);
     if (n > 1)
         patience_end(before);
+    g_free(wanted);
     return rc;
 }

@@ -98,8 +98,7 @@ static bool take_own_section(struct attempt *a, const struct msg_fetch *m, struc
     if (!exists || !(stays ? check_section(a, fd, s.off, s.bytes) == 0 : copy_section(a, fd, &s, run->off)))
         return false;
     if (stays) {
-        a->map_files[a->n_map_files++] = fd;
-        fd = -1;
+        a->map_files[a->n_map_files++] = g_steal_fd(&fd);
         *run = (struct fetched_run){.off = s.off, .file = a->n_map_files};
     }
     a->bytes_in += s.bytes;
