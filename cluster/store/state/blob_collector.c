@@ -71,6 +71,11 @@ void blob_collector_run(struct blob_collector *b, uint64_t room, bool urgent, bo
     collector_run(b->pass.collector, room, urgent, background);
 }
 
+void blob_collector_ask(struct blob_collector *b)
+{
+    collector_ask(b->pass.collector);
+}
+
 struct blob_collector *blob_collector_create(rocksdb_t *db, const char *dir, struct store *store,
                                              struct slow_scans *scans)
 {

@@ -23,3 +23,5 @@ struct blob_collector *blob_collector_create(rocksdb_t *db, const char *dir, str
 void blob_collector_destroy(struct blob_collector *b);
 /* As collector_run. */
 void blob_collector_run(struct blob_collector *b, uint64_t room, bool urgent, bool background);
+/* As collector_ask. */
+void blob_collector_ask(struct blob_collector *b);

@@ -146,8 +146,13 @@ void collector_run(struct collector *c, uint64_t room, bool urgent, bool backgro
             continue;
         return;
     }
+    collector_ask(c);
+}
+
+void collector_ask(struct collector *c)
+{
     pthread_mutex_lock(&shared.lock);
-    if (urgent || clock_mono_ns() >= c->not_before_ns)
+    if (c->urgent || clock_mono_ns() >= c->not_before_ns)
         enqueue(c);
     pthread_mutex_unlock(&shared.lock);
 }

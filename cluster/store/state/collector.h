@@ -35,7 +35,9 @@ void store_collector_destroy(struct collector *c);
  * urgent: the disk is nearly full, so small gains count and there are no pauses.
  * background: returns at once. Otherwise the passes run on the calling thread. */
 void collector_run(struct collector *c, uint64_t room, bool urgent, bool background);
-/* After a collector_run in the background: asks for passes again, with the room that is left. */
+/* As collector_run in the background, with the room that is left. Any thread. */
+void collector_ask(struct collector *c);
+/* The same, even while the collector rests from passes that found nothing. */
 void collector_wake(struct collector *c);
 
 /* --- for a pass ------------------------------------------------------------------------------- */

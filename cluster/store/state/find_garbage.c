@@ -18,8 +18,8 @@
 /* Samples read the disk at random. They take one part in so many of the time, but for a burst. */
 #define SAMPLE_PART     50
 #define SAMPLE_BURST_NS UINT64_C(2000000000)
-/* Level 0 is merged at so many tables, if moving it down would rewrite so many times its size, and at least so many
- * bytes. Otherwise it moves down at one table more. */
+/* Level 0 is merged at one table less than RocksDB waits for, if moving it down would rewrite so many
+ * times its size, and at least so many bytes. */
 #define MERGE_TABLES    3
 #define MERGE_TIMES     8
 #define MERGE_BYTES_MIN MIB(1)
@@ -177,27 +177,19 @@ static struct choice choose(const struct pass *p)
     return best;
 }
 
-/* Moving level 0 down rewrites the whole next level, up to 32 MiB, however small the flushes were. That is welcome if
- * deletions in level 0 take needed space or slow scans down. A move does not wait for room: it may be the only way to
- * get some, and its output may be far smaller than its input. */
-static struct choice choose_level_0(const struct pass *p)
+/* RocksDB rewrites the whole next level, up to 32 MiB, after any four flushes, however small. That is
+ * welcome only if deletions in level 0 take needed space or slow scans down. */
+static struct choice choose_merge(const struct pass *p)
 {
     const struct table_list *l = &p->tables;
-    if (l->first[1] < MERGE_TABLES)
+    if (l->first[1] < MERGE_TABLES || p->urgent ||
+        sum_up(p, 0, l->first[1], ROCKS_NO_SNAPSHOT).passed > 0)
         return (struct choice){0};
     const struct compaction merge = table_list_plan_merge(l);
-    struct compaction down = table_list_plan(l, 0, l->first[1]);
-    const bool is_wanted = p->urgent || sum_up(p, 0, l->first[1], ROCKS_NO_SNAPSHOT).passed > 0;
-    if (!is_wanted && down.bytes >= MAX(MERGE_TIMES * merge.bytes, MERGE_BYTES_MIN) &&
-        merge.bytes <= collector_room())
-        return (struct choice){.plan = merge, .gain = !merge.busy};
-    /* The next level in use may be the whole store. Then RocksDB has an empty one above it. */
-    const uint64_t base = rocks_number(p->db, "rocksdb.base-level");
-    if (base < down.level) {
-        down = merge;
-        down.level = (unsigned)base;
-    }
-    return (struct choice){.plan = down, .gain = l->first[1] > MERGE_TABLES && !down.busy};
+    const struct compaction down = table_list_plan(l, 0, l->first[1]);
+    const bool pays = down.bytes >= MAX(MERGE_TIMES * merge.bytes, MERGE_BYTES_MIN);
+    return (struct choice){.plan = merge,
+                           .gain = pays && !merge.busy && merge.bytes <= collector_room()};
 }
 
 bool find_garbage(struct pass *p)
@@ -207,7 +199,7 @@ bool find_garbage(struct pass *p)
         slow_scans_take(p->scans, note_scan, p);
         struct choice c = choose(p);
         if (c.gain == 0)
-            c = choose_level_0(p);
+            c = choose_merge(p);
         if (c.gain == 0)
             break;
         if (c.needs_sample) {

@@ -116,8 +116,6 @@ static void set_memory(rocksdb_options_t *o)
     rocksdb_options_set_target_file_size_base(o, MIB(4));
     rocksdb_options_set_max_bytes_for_level_base(o, MIB(32));
     rocksdb_options_set_level_compaction_dynamic_level_bytes(o, 1);
-    /* The collector sees to level 0 long before this, and more cheaply (find_garbage.c). */
-    rocksdb_options_set_level0_file_num_compaction_trigger(o, ROCKS_L0_COMPACT);
     /* A filter of 160 KiB saves most gets the search of the memtable, which takes as long as that of a table. */
     rocksdb_options_set_memtable_prefix_bloom_size_ratio(o, 0.005);
     rocksdb_options_set_max_background_jobs(o, 2);

@@ -18,8 +18,7 @@
 
 #define ROCKS_MEMTABLES        5 /* writes are slowed when all but one are full */
 #define ROCKS_MEMTABLES_BEHIND 3
-#define ROCKS_L0_COMPACT       16 /* files in level 0 */
-#define ROCKS_L0_BEHIND        64
+#define ROCKS_L0_BEHIND        64 /* files in level 0 */
 #define ROCKS_L0_SLOW          256
 #define ROCKS_L0_STOP          512
 #define ROCKS_CACHE_PART_BITS  2 /* in four parts, each with its own lock */

@@ -161,8 +161,8 @@ struct store_ops {
     /* Asked once a second: would a flush free deleted keys, and fit collect's room? NULL: never. */
     bool (*wants_flush)(struct store *s);
     /* Asked once a second: begins to give back what deleted and overwritten values take, and uses
-     * at most `room` bytes of the disk for that, apart from the compactions that any few flushes
-     * cause. If the maker has no threads, it is done when this returns. NULL: nothing to do. */
+     * at most `room` bytes of the disk for that. If the maker has no threads, it is done when this
+     * returns. NULL: nothing to do. */
     void (*collect)(struct store *s, uint64_t room);
     /* Flushes or compactions lag so far that a write may soon have to wait: take no new work for
      * this store. Cheap enough for each request. NULL: never. */

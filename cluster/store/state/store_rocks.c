@@ -257,10 +257,16 @@ static bool is_behind(struct store *s)
 
 static int rocks_flush_now(struct store *s)
 {
+    struct rocks *r = rocks_of(s);
     char *text = NULL;
-    rocks_of(s)->unflushed_bytes = 0;
-    rocksdb_flush(rocks_of(s)->db, rocks_of(s)->flush, &text);
-    return text ? write_error(rocks_of(s), text) : 0;
+    r->unflushed_bytes = 0;
+    rocksdb_flush(r->db, r->flush, &text);
+    if (text)
+        return write_error(r, text);
+    /* A fast writer fills level 0 between two calls of collect, before the collector can merge it (find_garbage.c). */
+    if (r->flusher && r->collector && r->failed == 0)
+        blob_collector_ask(r->collector);
+    return 0;
 }
 
 /* On the flusher's thread: touches nothing of r that changes after opening but the result. */

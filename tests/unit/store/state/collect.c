@@ -11,20 +11,6 @@
 #define PER_FILE   64 /* blobs */
 #define FILE_BYTES ((uint64_t)PER_FILE * BLOB_BYTES)
 
-static void nobody_sleeps(void *arg UNUSED)
-{
-}
-
-/* Its collector runs in the background. */
-static struct store *open_with(struct store_maker **ret_maker, const char *dir)
-{
-    struct store *s = NULL;
-    *ret_maker = store_rocks_maker_create();
-    (*ret_maker)->wake = nobody_sleeps;
-    T_OK((*ret_maker)->open(*ret_maker, dir, &s, NULL));
-    return s;
-}
-
 static void collect_urgently(struct store *s, uint64_t room)
 {
     s->short_of_room = true;

@@ -14,6 +14,20 @@ static inline struct store *open_store(const char *dir)
     return s;
 }
 
+static inline void nobody_sleeps(void *arg UNUSED)
+{
+}
+
+/* Its collector runs in the background. */
+static inline struct store *open_with(struct store_maker **ret_maker, const char *dir)
+{
+    struct store *s = NULL;
+    *ret_maker = store_rocks_maker_create();
+    (*ret_maker)->wake = nobody_sleeps;
+    T_OK((*ret_maker)->open(*ret_maker, dir, &s, NULL));
+    return s;
+}
+
 static inline void flush_done(void *arg, int err)
 {
     *(int *)arg = err;

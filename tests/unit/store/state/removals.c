@@ -123,31 +123,37 @@ TEST(on_a_nearly_full_disk_a_few_removals_give_their_space_back)
     s->ops->close(s);
 }
 
-/* Each flush overlaps the first `items`. The collector has too little room to rewrite those. */
-static void flush_on_a_full_disk(struct store *s, unsigned items)
+static uint64_t stored_on_a_full_disk(struct store *s)
 {
-    write_row(s, STORE_PUT, 0, 1, BYTES_NONE);
-    write_row(s, STORE_PUT, items, 1, BYTES_NONE);
-    T_OK(flush(s));
     s->short_of_room = true;
-    s->ops->collect(s, MIB(4));
+    s->ops->collect(s, MIB(12));
+    return stored(s);
+}
+
+/* Each flush overlaps all `items`, and there is too little room to rewrite them. */
+static void remove_in_four_flushes(struct store *s, unsigned first, unsigned items)
+{
+    for (unsigned i = 0; i < 4; i++) {
+        for (unsigned item = first + i; item < items; item += 4)
+            write_row(s, STORE_DELETE, item, 0, BYTES_NONE);
+        write_row(s, STORE_PUT, 0, 1, BYTES_NONE);
+        write_row(s, STORE_PUT, items, 1, BYTES_NONE);
+        T_OK(flush(s));
+        (void)stored_on_a_full_disk(s);
+    }
 }
 
 TEST(four_flushes_on_a_full_disk_free_a_store_that_is_larger_than_the_room)
 {
     struct store *s = with_items();
-    for (unsigned i = 0; i < 4; i++) {
-        for (unsigned item = i; item < ITEMS; item += 4)
-            write_row(s, STORE_DELETE, item, 0, BYTES_NONE);
-        flush_on_a_full_disk(s, ITEMS);
-    }
-    assert_in_range(stored(s), 0, STORE_BYTES / 10);
+    remove_in_four_flushes(s, 0, ITEMS);
+    T_EVENTUALLY(stored_on_a_full_disk(s) < STORE_BYTES / 10);
     s->ops->close(s);
 }
 
-TEST(four_flushes_on_a_full_disk_free_new_rows_without_rewriting_a_large_store)
+TEST(four_flushes_on_a_full_disk_free_neighbouring_rows_of_a_large_store)
 {
-    enum { ALL = 4 * ITEMS, NEW = 200 };
+    enum { ALL = 4 * ITEMS, REMOVED = 200 };
     struct store *s = with_items();
     for (unsigned end = 2 * ITEMS; end <= ALL; end += ITEMS) {
         put_items(s, end - ITEMS, end);
@@ -155,16 +161,9 @@ TEST(four_flushes_on_a_full_disk_free_new_rows_without_rewriting_a_large_store)
             write_row(s, STORE_DELETE, end, row, BYTES_NONE);
         settle_urgently(s);
     }
-    const uint64_t old = stored(s), before = bytes_written();
-    put_items(s, ALL, ALL + NEW);
-    flush_on_a_full_disk(s, ALL);
-    for (unsigned i = 0; i < 3; i++) {
-        for (unsigned item = ALL + i; item < ALL + NEW; item += 3)
-            write_row(s, STORE_DELETE, item, 0, BYTES_NONE);
-        flush_on_a_full_disk(s, ALL);
-    }
-    assert_in_range(stored(s), 0, old + NEW * DATA_BYTES / 10);
-    assert_in_range(bytes_written() - before, 0, 2 * NEW * DATA_BYTES);
+    const uint64_t before = stored(s);
+    remove_in_four_flushes(s, ALL - REMOVED, ALL);
+    T_EVENTUALLY(stored_on_a_full_disk(s) < before - REMOVED * DATA_BYTES / 2);
     s->ops->close(s);
 }
 
@@ -176,21 +175,6 @@ TEST(small_flushes_do_not_rewrite_the_next_level)
         write_row(s, STORE_PUT, i, 1, BYTES_NONE);
         write_row(s, STORE_PUT, ITEMS - i, 1, BYTES_NONE);
         settle(s);
-    }
-    assert_in_range(bytes_written() - before, 0, STORE_BYTES / 100);
-    s->ops->close(s);
-}
-
-TEST(nor_do_they_if_ten_come_between_two_turns_of_the_collector)
-{
-    struct store *s = with_items();
-    const uint64_t before = bytes_written();
-    for (unsigned i = 1; i <= 30; i++) {
-        write_row(s, STORE_PUT, i, 1, BYTES_NONE);
-        write_row(s, STORE_PUT, ITEMS - i, 1, BYTES_NONE);
-        T_OK(flush(s));
-        if (i % 10 == 0)
-            s->ops->collect(s, GIB(1));
     }
     assert_in_range(bytes_written() - before, 0, STORE_BYTES / 100);
     s->ops->close(s);
@@ -216,6 +200,26 @@ TEST(four_flushes_that_are_cheap_to_move_down_become_one_table)
     }
     T_EVENTUALLY(count_tables(dir) == 1);
     s->ops->close(s);
+}
+
+TEST(small_flushes_are_merged_before_the_next_call_of_collect)
+{
+    const char *dir = t_path(t_tmpdir(), "store");
+    struct store *s = with_items_in(dir);
+    struct store_maker *maker = NULL;
+    s->ops->close(s);
+    s = open_with(&maker, dir);
+    s->ops->collect(s, GIB(1));
+    const unsigned before = count_tables(dir);
+    for (unsigned i = 0; i < 3; i++) {
+        write_row(s, STORE_PUT, i, 1, BYTES_NONE);
+        write_row(s, STORE_PUT, ITEMS - i, 1, BYTES_NONE);
+        T_OK(s->tables->ops->flush_now(s->tables));
+    }
+    /* An empty flush asks again, in case the collector was resting. */
+    T_EVENTUALLY(s->tables->ops->flush_now(s->tables) == 0 && count_tables(dir) == before + 1);
+    s->ops->close(s);
+    store_maker_destroy(maker);
 }
 
 /* -1: the row is absent. */

@@ -33,10 +33,6 @@ static int write_batch(struct store *s, uint64_t n)
     return s->ops->write(s, w, BATCH_KEYS);
 }
 
-static void nobody_sleeps(void *arg)
-{
-}
-
 /* Its flushes run on a thread. */
 static struct store_maker *threaded_maker(void)
 {
