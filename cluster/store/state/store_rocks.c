@@ -57,6 +57,7 @@ struct rocks {
     _Atomic uint64_t unflushed_bytes;     /* written since the last flush began */
     _Atomic uint64_t room;                /* as of the last collect */
     _Atomic uint64_t unchecked_bytes; /* written since RocksDB was last found not to be behind */
+    _Atomic bool flush_starts_pass;   /* the last collect ran in the background, with space to spare */
     _Atomic bool has_met_damage; /* in a compaction, which fails all later writes and flushes */
     _Atomic int failed; /* the first error of a write or flush: it is unknown what is on disk */
 };
@@ -264,7 +265,7 @@ static int rocks_flush_now(struct store *s)
     if (text)
         return write_error(r, text);
     /* A fast writer fills level 0 between two calls of collect, before the collector can merge it (find_garbage.c). */
-    if (r->flusher && r->collector && r->failed == 0)
+    if (r->flush_starts_pass && r->failed == 0)
         blob_collector_ask(r->collector);
     return 0;
 }
@@ -335,6 +336,8 @@ static void rocks_collect(struct store *s, uint64_t room)
 {
     struct rocks *r = rocks_of(s);
     r->room = room;
+    /* On a nearly full disk a pass needs a fresh figure of the room. */
+    r->flush_starts_pass = r->collector && r->flusher && !s->short_of_room;
     if (r->expected_calls > 0 && !r->done && --r->expected_calls == 0)
         s->usage.expected = 0;
     if (r->failed == 0 && r->collector)
