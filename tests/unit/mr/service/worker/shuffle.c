@@ -1,10 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* How a reduce gets map output: from another node, which may give back something else, or from its own. */
+#include "mr/base/spill.h"
 #include "mr/service/service_impl.h"
 #include "mr/task/taskio.h"
 #include "tests/unit/mr/rig.h"
 
+#include <fcntl.h>
+#include <glob.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 static int (*honest)(void *ctx, uint32_t node, const struct msg_fetch *m, struct enc *reply);
 static void (*spoil)(GByteArray *data);
@@ -99,6 +104,44 @@ TEST(more_map_files_than_a_task_can_be_given_are_all_merged)
     struct rig g;
     g_autofree char *sorted = begin_large_maps(&g, TASK_MAP_FILES_MAX + 3);
     T_OK(rig_submit(&g, "x", "input: /in\nsplit: file\nreduce: @sort\nreduces: 2\n"));
+    assert_string_equal(rig_wait(&g, "x"), "done");
+    assert_true(strcmp(rig_output(&g, "x"), sorted) == 0);
+    rig_end(&g);
+}
+
+/* False: the first map has not written all its output yet. */
+static bool damage_first_map_file(const struct mr_service *s)
+{
+    g_autofree char *pattern = g_strconcat(s->o.data, "/jobs/*/m-00000.1", NULL);
+    glob_t found = {0};
+    struct spill_index index = {0};
+    const int fd =
+        glob(pattern, 0, NULL, &found) == 0 ? open(found.gl_pathv[0], O_RDWR | O_CLOEXEC) : -1;
+    globfree(&found);
+    if (fd < 0)
+        return false;
+    const bool is_whole = spill_index_read(fd, &index) == 0;
+    if (is_whole)
+        assert_int_equal(pwrite(fd, "bad", 3, (off_t)(index.sections[0].off + KIB(100))), 3);
+    spill_index_finish(&index);
+    close(fd);
+    return is_whole;
+}
+
+TEST(map_output_that_is_damaged_on_the_node_of_the_reduce_is_made_again)
+{
+    struct rig g;
+    const char *dir = t_tmpdir(), *gate = t_path(dir, "gate");
+    g_autofree char *sorted = begin_large_maps(&g, 1);
+    g_autofree char *spec =
+        g_strdup_printf("input: /in\nsplit: file\nreduce: @sort\nreduces: 1\ntries: 1\n"
+                        "map: grep 0 || until [ -e %s ]; do sleep 0.01; done\n",
+                        gate);
+    T_OK(chmod(dir, 0755)); /* tasks may run as another user */
+    rig_put(&g, "/in/last", "its map waits at the gate\n");
+    T_OK(rig_submit(&g, "x", spec));
+    T_EVENTUALLY(damage_first_map_file(g.node[1]));
+    t_write_file(gate, "", 0);
     assert_string_equal(rig_wait(&g, "x"), "done");
     assert_true(strcmp(rig_output(&g, "x"), sorted) == 0);
     rig_end(&g);
