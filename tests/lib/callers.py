@@ -2,8 +2,10 @@
 """Child processes that prepare a call on a mount and make it when told, for the tests of signals and exits."""
 import contextlib
 import os
+import re
 import resource
 import signal
+import threading
 import time
 import traceback
 from pathlib import Path
@@ -83,12 +85,25 @@ class Program:
     def waits_or_has_ended(self):
         if self.has_ended():
             return True
-        for thread in os.listdir(f"/proc/{self.pid}/task"):
-            with contextlib.suppress(OSError), open(f"/proc/{self.pid}/task/{thread}/wchan") as f:
-                function = f.read()
-                if "fuse" in function or "request_wait_answer" in function:
-                    return True
-        return False
+        return any(waits_for_mount(thread) for thread in Path(f"/proc/{self.pid}/task").iterdir())
+
+
+def read_wchan(thread, results):
+    with contextlib.suppress(OSError):
+        results.append((thread / "wchan").read_text())
+
+
+def waits_for_mount(thread):
+    """While an exec closes files, new kernels make a reader of wchan wait. The process has no program text then."""
+    with contextlib.suppress(OSError):
+        status, functions = (thread / "status").read_text(), []
+        if re.search(r"VmExe:\s+0 kB", status):
+            return "State:\tR" not in status
+        reader = threading.Thread(target=read_wchan, args=(thread, functions), daemon=True)
+        reader.start()
+        reader.join(1)  # an exec may just have begun
+        return any("fuse" in function or "request_wait_answer" in function for function in functions)
+    return False
 
 
 def start_calls(programs):
