@@ -7,6 +7,7 @@
 #include <time.h>
 #include <unistd.h>
 #include "cluster/base/defs.h"
+#include "cluster/base/thread.h"
 #include "fs/fuse/base/caller.h"
 
 /* Fields of /proc/PID/stat, as proc(5) numbers them. */
@@ -20,6 +21,7 @@ enum { STAT_STATE = 3, STAT_PGRP = 5, STAT_TPGID = 8, STAT_FLAGS = 9, STAT_EXIT_
 
 #define SLEEP_LOOKS 1000
 #define LOOK_NS     50000
+#define WCHAN_US    100000
 
 #define STATUS_LINE_MAX 256
 #define GROUPS_CACHED   1024 /* slots by thread ID; the latest thread wins */
@@ -211,6 +213,34 @@ bool caller_is_runnable(pid_t pid)
     return status_line(pid, "State:\tR", line);
 }
 
+/* Returns whether that thread may sleep for an answer. Its wchan is "0" if it runs by now, or we may not know. */
+static void *read_wchan(void *pid)
+{
+    bool gone;
+    g_autofree char *function = proc_read(GPOINTER_TO_INT(pid), "wchan", &gone);
+
+    if (!function || strcmp(function, "0") == 0)
+        return GINT_TO_POINTER(!gone);
+    return GINT_TO_POINTER(strstr(function, "request_wait_answer") || strstr(function, "fuse"));
+}
+
+/* New kernels make a reader of wchan wait while the process is in execve(2), which may itself wait for us. No look
+ * beforehand can rule that out, so the reader is a thread that can be left behind. */
+static bool may_sleep_for_answer(pid_t pid)
+{
+    const int64_t until_us = g_get_real_time() + WCHAN_US;
+    const struct timespec until = clock_timespec((uint64_t)until_us * 1000);
+    pthread_t reader;
+    void *may = NULL;
+
+    if (thread_start_masked(&reader, read_wchan, GINT_TO_POINTER(pid)) < 0)
+        return true;
+    if (pthread_timedjoin_np(reader, &may, &until) == 0)
+        return may != NULL;
+    (void)pthread_detach(reader);
+    return true;
+}
+
 bool caller_may_await_answer(pid_t pid)
 {
     char line[256];
@@ -225,14 +255,7 @@ bool caller_may_await_answer(pid_t pid)
             gone = line[7] == 'Z' || line[7] == 'X';
         }
     (void)fclose(f);
-    if (busy || gone)
-        return busy;
-    /* The function in which it sleeps; "0" if it runs by now, or we may not know. */
-    f = proc_open(pid, "wchan", &gone);
-    bool known = f && fgets(line, sizeof(line), f) && strcmp(line, "0") != 0;
-    if (f)
-        (void)fclose(f);
-    return known ? strstr(line, "request_wait_answer") || strstr(line, "fuse") : !gone;
+    return busy || (!gone && may_sleep_for_answer(pid));
 }
 
 /* The number, six arguments, stack pointer and program counter. We may have got the request before its thread went

@@ -33,7 +33,8 @@ pid_t caller_thread_group(pid_t pid);
 bool caller_acts_as(pid_t pid, uid_t uid);
 /* Is it running, or waiting for a processor? Not if nobody can tell. */
 bool caller_is_runnable(pid_t pid);
-/* May it have an answer of ours still to take? Not if it is gone, or sleeps for something else. */
+/* May it have an answer of ours still to take? Not if it is gone, or sleeps for something else.
+ * Takes at most 0.1 s. */
 bool caller_may_await_answer(pid_t pid);
 
 /* The system call in which it waits for our answer. */
