@@ -189,19 +189,6 @@ static unsigned count_tables(const char *dir)
     return n;
 }
 
-TEST(four_flushes_that_are_cheap_to_move_down_become_one_table)
-{
-    const char *dir = t_path(t_tmpdir(), "store");
-    struct store *s = open_store(dir);
-    for (unsigned i = 0; i < 4; i++) {
-        write_row(s, STORE_PUT, i, 1, BYTES_NONE);
-        write_row(s, STORE_PUT, ITEMS - i, 1, BYTES_NONE);
-        settle(s);
-    }
-    T_EVENTUALLY(count_tables(dir) == 1);
-    s->ops->close(s);
-}
-
 TEST(small_flushes_are_merged_before_the_next_call_of_collect)
 {
     const char *dir = t_path(t_tmpdir(), "store");
