@@ -35,8 +35,8 @@ measure() {
     for workload in $WORKLOADS; do
         python3 "$top/tests/bench/crowd.py" "$workload" "${SECS:-4}" "${PROCESSES:-2}" "$@" >figures &&
             read -r rate share cost <figures || fail "$system: $workload"
-        record "$workload, a second" "$rate"
-        record "$workload, slowest process" "$share"
+        record "$workload, a second" "$rate" more
+        record "$workload, slowest process" "$share" more
         [ "$cost" = 0.0 ] || record "$workload, transactions for each" "$cost"
         eval "${AFTER:-}" >&2
     done

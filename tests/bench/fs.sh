@@ -14,6 +14,8 @@
 #   WORKLOADS   small large                          small: tar cp git grep regrep rm sqlite
 #                                                    large: write read randread randwrite syncwrite
 #                                                    also: checkout status make mkdir find truncate lines start
+#                                                    cable, which needs MBIT and must come last: the third server's
+#                                                    link has carried only 10 Mbit/s for ten seconds
 #   FILES       1000                                 files in the tree: the first ones of /usr/include, repeated if need be
 #   FILE_MB     256                                  size of the large file
 #   RUNS        3                                    each on a new cluster; the systems take turns
@@ -133,6 +135,9 @@ run_sqlite() { seq -f "insert into t (v) values ('row %g');" $((files / 4)) | sq
 prepare_write() { input_large && rm -f large; }
 run_write() { dd if="$T/large" of=large bs=1M conv=fsync status=none; }
 
+prepare_cable() { input_large && lan_degrade 3 10 && sleep 10; }
+run_cable() { dd if="$T/large" of=quarter bs=1M count=$((file_mb / 4)) conv=fsync status=none; }
+
 prepare_read() { need_large && remount; }
 run_read() { dd if=large of=/dev/null bs=1M status=none; }
 
@@ -183,6 +188,7 @@ title() { # WORKLOAD
     regrep) echo "grep -r, again" ;;
     sqlite) echo "$((files / 4)) SQLite commits" ;;
     write) echo "write $file_mb MiB, fsync" ;;
+    cable) echo "write $((file_mb / 4)) MiB, one bad cable" ;;
     read) echo "read $file_mb MiB, cold" ;;
     randread) echo "$((files / 2)) random reads, cold" ;;
     randwrite) echo "$((files / 2)) random writes, fsync" ;;
@@ -210,6 +216,7 @@ measure() { # WORKLOAD
     seconds=$(between "$begin" "$end")
     record "$1" "$seconds"
     record "$1.synced" "$synced"
+    sample "$(title "$1"), seconds" "$synced"
     echo "$delay us, run $run, $system, $1: $seconds s, with sync $synced s" >&2
     [ -z "${AFTER:-}" ] || (cd "$at" && eval "$AFTER") >&2
     cd "$T" || exit
@@ -218,8 +225,10 @@ measure() { # WORKLOAD
 measure_system() {
     system_start "$system" && mkdir "$work" || fail "$system does not start"
     for workload in $workloads; do measure "$workload"; done
+    case $workloads in *cable) lan_repair 3 || fail "cannot repair the link" ;; esac
     system_stop || fail "$system does not stop"
     record memory $((peak_kb / 1024))
+    sample 'memory of the mount, MB' $((peak_kb / 1024))
 }
 
 # --- the table ---

@@ -24,6 +24,7 @@
 # raftfs does. MooseFS cannot.
 #
 #   lan_start RTT_US | lan_stop
+#   lan_degrade MACHINE MBIT | lan_repair MACHINE           slows one link down in both directions; needs $MBIT
 #   lan_sent                                                prints the bytes that all machines have sent
 #   system_is_installed SYSTEM
 #   system_start SYSTEM | system_remount | system_stop      after the last, $peak_kb is the mount's peak memory
@@ -49,7 +50,7 @@ on() {                        # MACHINE COMMAND...; `ip netns exec` would hide t
 
 limit_sending() { # NAME; with smaller packets, or a queue would hold only a few
     ip -n "$1" link set "$1" mtu "${MTU:-9000}" &&
-        tc -n "$1" qdisc add dev "$1" root tbf rate "${MBIT}mbit" burst "${BURST:-96k}" latency 10ms &&
+        tc -n "$1" qdisc replace dev "$1" root tbf rate "${MBIT}mbit" burst "${BURST:-96k}" latency 10ms &&
         ip -n "$1" route change "$subnet.0/24" dev "$1" congctl "${CONGESTION:-cubic}"
 }
 lan_start() {
@@ -71,6 +72,19 @@ lan_stop() {
     wait "$slowlan" 2>/dev/null
     for name in $namespaces; do ip netns del "$name"; done
     namespaces=
+}
+# Only packets that leave a device can be queued, so those that arrive make a detour through a second one.
+lan_degrade() {
+    name=$(machine "$1")
+    ip -n "$name" link add detour mtu "${MTU:-9000}" up type ifb && tc -n "$name" qdisc add dev "$name" ingress &&
+        tc -n "$name" filter add dev "$name" ingress u32 match u32 0 0 action mirred egress redirect dev detour || return
+    for device in "$name" detour; do
+        tc -n "$name" qdisc replace dev "$device" root tbf rate "$2mbit" burst 64k latency 20ms || return
+    done
+}
+lan_repair() {
+    name=$(machine "$1")
+    tc -n "$name" qdisc del dev "$name" ingress && ip -n "$name" link del detour && limit_sending "$name"
 }
 lan_sent() {
     for m in $(seq $machines); do ip -n "$(machine "$m")" -json -stats link show "$(machine "$m")"; done |

@@ -24,7 +24,8 @@ groups=
 need_fuse
 small_files=200
 
-record() { # ROW VALUE; a median would hide rare events, so a ROW that ends with ", all runs" is summed
+record() { # ROW VALUE [more]; a median would hide rare events, so a ROW that ends with ", all runs" is summed
+    sample "$@"
     printf '%s\t%s\t%s\n' "$1" "$system" "$2" >>results
     echo "run $run, $system, $1: $2" >&2
 }
@@ -34,7 +35,7 @@ transfer() {
     shift 2
     elected=$(elections) sent=$(lan_sent) begin=$(now)
     "$@" || fail "$system: $what"
-    record "$what, times the link's rate" "$(quotient "$bytes * 8" "$(since "$begin") * $MBIT * 1e6")"
+    record "$what, times the link's rate" "$(quotient "$bytes * 8" "$(since "$begin") * $MBIT * 1e6")" more
     record "$what, bytes sent for each" "$(quotient "$(lan_sent) - $sent" $bytes)"
     record "$what, elections" $(($(elections) - elected))
     eval "${AFTER:-}" >&2

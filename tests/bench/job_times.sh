@@ -6,7 +6,7 @@
 # machine, which must do nothing else. Memory is the peak growth of anonymous and shared pages.
 #
 #   each_store COMMAND...     runs it once for each of $SYSTEMS, with a new store on mnt, and with $system set
-#   timed ROW COMMAND...      adds a measurement to that row
+#   timed ROW COMMAND...      adds a measurement to that row, and sets $wall, $busy and $grown to it
 #   run_job NAME              submits NAME.job, and waits for its success
 #   print_medians
 
@@ -46,8 +46,8 @@ timed() {
     wall=$(since "$begin") busy=$(quotient "$(busy_seconds) - $busy" 1)
     kill "$sampler"
     wait "$sampler" 2>/dev/null
-    printf '%s\t%s\t%s\t%.0f\n' "$row" "$wall" "$busy" \
-        "$(awk 'NR == 1 { first = $1 } $1 > peak { peak = $1 } END { print peak - first }' memory)" | tee -a times
+    grown=$(awk 'NR == 1 { first = $1 } $1 > peak { peak = $1 } END { printf "%.0f", peak - first }' memory)
+    printf '%s\t%s\t%s\t%s\n' "$row" "$wall" "$busy" "$grown" | tee -a times
 }
 
 print_medians() {

@@ -40,6 +40,7 @@ sort_in_store() {
     cp in mnt/in || fail "copy"
     printf 'input: /in\nsep: SPACE\nreduce: @sort %s\n' "$option" >sort.job
     timed "by $by: a job, $system" run_job sort
+    sample "by $by, seconds" "$wall" && sample "by $by, CPU seconds" "$busy" && sample "by $by, MiB" "$grown"
     cat mnt/jobs/sort/out/part-* | cmp - want || fail "$system: another order than that of sort"
 }
 

@@ -41,6 +41,12 @@ measure() {
     logs=${LOGS:+$LOGS/$(echo "$system" | tr / _)/$row.$run}
     if TMPDIR=$T/memory RAFTFS_BIN=$bin sh "$top/tests/bench/uneven_row.sh" "$system" "$row" "$logs" >measured; then
         sed "s|^|$system $row |" measured >>results
+        while read -r column value; do
+            case $column in
+            write | read | saves) sample "$row, $column" "$value" more ;;
+            longest) sample "$row, longest save" "$value" ;;
+            esac
+        done <measured
         echo "run $run, $system, $row: $(xargs <measured)" >&2
     else
         [ $? = 77 ] || status=1

@@ -11,6 +11,7 @@
 #   quotient A B               of two expressions, with two decimals
 #   elections | slow_verdicts  how often the nodes have logged that they lead, or that a disk or link is slow
 #   system_select KIND[@DIR]   sets $kind, and $build to that build directory or ours
+#   sample ROW VALUE [more]    adds a figure of $system to the file $SAMPLES, for compare.sh; less is better, or else more
 
 : "${groups=0}"
 . "$(dirname "$0")/../sh/lib.sh"
@@ -27,6 +28,7 @@ median() { sort -g | awk '{ v[NR] = $1 } END { if (NR) print v[int((NR + 1) / 2)
 quotient() { awk "BEGIN { printf \"%.2f\", ($1) / ($2) }"; }
 elections() { cat n?.log 2>/dev/null | grep -c ' lead gid='; }
 slow_verdicts() { cat n?.log 2>/dev/null | grep -c ' slow part='; }
+sample() { printf '%s\t%s\t%s\t%s\n' "$1" "${system:?}" "$2" "${3:-less}" >>"${SAMPLES:-/dev/null}"; }
 
 # shellcheck disable=SC2034 # for the caller
 system_select() {

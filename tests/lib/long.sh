@@ -13,7 +13,7 @@
 # CI runs the tests on this machine's Debian, so a release needs them only on the other one. What is most likely to find
 # a fault of the product comes first, since its fix makes all parts run again.
 release_parts() {
-    printf '%s\n' programs seeds simulator upgrades outside-ci
+    printf '%s\n' compare programs seeds simulator upgrades outside-ci
     if grep -qx VERSION_CODENAME=trixie /etc/os-release; then echo debian12; else echo debian13; fi
     printf '%s\n' readme archive boot arm64 arm64-unit
 }
@@ -32,6 +32,7 @@ long_parts() {
 # Runs in a subshell, which a failed build ends.
 run_part() { # PART
     case $1 in
+    compare) compare_part ;;
     programs) new_seeds && long_forms '^705' RAFTFS_FAULTS=100 ;;
     seeds) new_seeds && short_forms && meson_part unit trace sim plain course && shell_part "$(seeded_tests)" ;;
     simulator) new_seeds && build_plain && once sim:soak 'tests/sim/main.c tests/sim/soak' sh "$top/tests/sim/soak" 600 ;;
@@ -158,6 +159,12 @@ boot() { # NUMBER...: the shell tests that depend most on the kernel
     once boot:kernel "$files $(shell_files "$@")" env --default-signal=INT,QUIT sh "$top/tests/boot.sh" "$@" &
     once boot:units "$files man/raftfsctl.8 man/raftfs-tasks.7 tests/unit/mr/base/cgroup.c" sh "$top/tests/boot.sh"
     wait
+}
+
+# Its figures cannot fail it; a benchmark that fails does.
+compare_part() {
+    build_plain
+    once compare:last-release 'tests/bench/*' env RAFTFS_BIN="$build/gcc" sh "$top/tests/bench/compare.sh"
 }
 
 archive_part() {

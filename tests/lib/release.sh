@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # release.sh BUILD [COMMIT] - builds the programs of a release out of git in BUILD/released/COMMIT, unless they are there.
 # That takes a minute. Without COMMIT it builds those of --list, the newest first.
+# release.sh BUILD COMMIT --optimised - compiles them as for users, in BUILD/released/COMMIT--optimised, for benchmarks.
 # release.sh --list [LEVEL] - prints the releases that the tier tests, from LEVEL on: all of data/releases with
 # RAFTFS_TIER=long, else the first and the last two.
 set -u
@@ -16,7 +17,8 @@ elif [ $# = 1 ]; then
     sh "$0" --list | tac | xargs -n 1 sh "$0" "$1"
     exit
 fi
-release=$2 dir=$1/released/$2
+release=$2 dir=$1/released/$2${3:-} optimization=0
+[ "${3:-}" != --optimised ] || optimization=2
 mkdir -p "$dir.source" || exit 1
 exec 8>"$dir.lock"
 flock 8
@@ -28,5 +30,5 @@ git -C "$top" archive "$release" | tar -x -C "$dir.source" || exit 1
 top=$dir.source targets='raftfsd fs/fuse/raftfs cluster/ctl/raftfsctl mr/raftfs-task'
 CC="$(command -v ccache) ${CC:-cc}"
 export CC
-set_up_and_build -Doptimization=0 -Ddebug=false -Dwarning_level=0 -Dauto_features=disabled -Db_staticpic=false \
+set_up_and_build -Doptimization=$optimization -Ddebug=false -Dwarning_level=0 -Dauto_features=disabled -Db_staticpic=false \
     -Dc_args="$(glib_first)" && touch "$dir/built"
