@@ -33,7 +33,7 @@ export NODES="${NODES:-3}" MBIT="${MBIT:-200}" WRITE_S="${WRITE_S:-20}"
 all_rows() {
     printf '%s\n' dead sound
     for role in leader follower; do printf "$role.%s\n" sync disk reads link loss; done
-    printf '%s\n' follower.sync+death all.jitter all.disks all.links
+    printf '%s\n' follower.sync+death all.jitter all.syncs all.disks all.links
 }
 rows=$(all_rows | grep -E "${ONLY:-.}") || fail "ONLY matches none of: $(all_rows | xargs)"
 
@@ -44,7 +44,7 @@ measure() {
         while read -r column value; do
             case $column in
             write | read | saves) sample "$row, $column" "$value" more ;;
-            longest) sample "$row, longest save" "$value" ;;
+            longest | mean) sample "$row, $column save" "$value" ;;
             esac
         done <measured
         echo "run $run, $system, $row: $(xargs <measured)" >&2

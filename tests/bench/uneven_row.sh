@@ -26,6 +26,7 @@ inject() {
     link) limit_link n1 10 && cause='slow-link' ;;
     loss) lose_packets n1 10 && cause='slow-link' ;;
     jitter) for i in $(seq "$NODES"); do slow_syncs "$i" 10 200; done ;;
+    syncs) for i in $(seq "$NODES"); do slow_syncs "$i" 40; done ;;
     disks) for i in $(seq "$NODES"); do limit_disk "$i" 8192; done ;;
     links) net_limit 20 ;;
     *) false ;;
@@ -92,7 +93,8 @@ measure_write() {
     wait $asker
     sleep 0.3
     kill -KILL "$(mount_pid writing)" "$(server_pid writing)" # or its buffer would drain during the read
-    awk 'NR > 1 && $1 - last > most { most = $1 - last } { last = $1 } END { printf "longest %.2f\n", most - 0.1 }' beside
+    awk 'NR == 1 { first = $1 } NR > 1 && $1 - last > most { most = $1 - last } { last = $1 }
+        END { printf "longest %.2f\nmean %.3f\n", most - 0.1, (last - first) / (NR - 1) - 0.1 }' beside
 }
 
 measure_read() {

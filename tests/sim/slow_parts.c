@@ -234,6 +234,16 @@ static void a_leader_with_a_hung_disk_is_deposed_at_once(struct sim *s, const st
     expect_election_within(s, MS(800));
 }
 
+static void a_slow_follower_keeps_a_hung_leader_only_briefly(struct sim *s, const struct script *c)
+{
+    const unsigned slow = a_follower(s);
+    set_parts(s, slow, &stalling_syncs);
+    trial_of(s)->allowed[slow] = trial_of(s)->allowed[victim(s, c)] = SLOW_DISK;
+    pass(s, SEC(5));
+    sim_node(s, victim(s, c))->disk->hung_until = s->now + SEC(15);
+    expect_election_within(s, SEC(4));
+}
+
 /* Every node leads a group, and so has a full connection to the slow one. */
 static void no_other_node_is_blamed_for(struct sim *s, const struct script *c)
 {
@@ -456,6 +466,7 @@ static const struct script scripts[] = {
     {WITH(small_writes_alone_reveal, a_lossy_link_in)},
     {PLAY(a_follower_with_slow_syncs_has_a_bounded_lag)},
     {PLAY(a_leader_with_a_hung_disk_is_deposed_at_once)},
+    {PLAY(a_slow_follower_keeps_a_hung_leader_only_briefly)},
     {WITH(no_other_node_is_blamed_for, a_slow_link), .groups = 3},
     {WITH(no_other_node_is_blamed_for, a_lossy_link), .groups = 3},
     {PLAY(healing_moves_no_replica_off_a_slow_node), .nodes = 5, .groups = 1, .heal_after_s = 3},

@@ -122,7 +122,8 @@ static void test_close(struct net_conn *nc)
 static struct net_backlog test_backlog(const struct net_conn *nc)
 {
     const struct cluster *c = ((const struct test_conn *)nc)->cluster;
-    return (struct net_backlog){.received = c->now * c->received_per_tick};
+    return (struct net_backlog){.received = c->now * c->received_per_tick,
+                                .round_trip_us = c->round_trip_us};
 }
 
 static const struct net_ops net_ops = {.dial = test_dial,

@@ -78,6 +78,7 @@ struct cluster {
     frame_watch *watch; /* NULL: all arrive */
     void *watch_ctx;
     uint64_t received_per_tick; /* bytes, as each connection's backlog tells */
+    uint32_t round_trip_us;     /* likewise */
     uint64_t now, last_nonce;
     struct arena arena; /* answers live as long as the cluster */
 };

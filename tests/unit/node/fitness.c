@@ -150,6 +150,26 @@ TEST(a_follower_that_is_drained_or_has_a_slow_disk_sends_readers_to_the_leader)
     cluster_destroy(s->c);
 }
 
+TEST(a_follower_with_a_slow_disk_serves_reads_if_the_leader_is_slow_too)
+{
+    struct scene *s = three();
+    slow_down(s, s->a, SLOW_READS);
+    slow_down(s, s->b, SLOW_READS);
+    slow_down(s, s->leader, SLOW_READS);
+    cluster_run(s->c, HOUSE_TICKS);
+    assert_int_equal(get_at(s, s->a, "k1"), 0);
+    cluster_destroy(s->c);
+}
+
+TEST(a_follower_with_a_slow_disk_serves_reads_if_the_leader_is_far_away)
+{
+    struct scene *s = three();
+    s->c->round_trip_us = 20000;
+    slow_down(s, s->a, SLOW_DISK);
+    assert_int_equal(get_at(s, s->a, "k1"), 0);
+    cluster_destroy(s->c);
+}
+
 /* The mounts of its machine would have to use the same link. */
 TEST(a_follower_with_a_slow_link_serves_reads)
 {

@@ -63,14 +63,30 @@ static void lease_path(void)
     (void)take_slept_ns();
 }
 
-static int set_up_path(void **state)
+static void make_path(void)
 {
-    (void)set_up(state);
     elsewhere = observer.m.v;
     a = make_dir(elsewhere, observer.home, "a");
     b = make_dir(elsewhere, a, "b");
     c = make_dir(elsewhere, b, "c");
+}
+
+static int set_up_path(void **state)
+{
+    (void)set_up(state);
+    make_path();
     lease_path();
+    return 0;
+}
+
+static int set_up_uncached_path(void **state)
+{
+    const enum promises usual = mounts_promises;
+
+    mounts_promises = PROMISE_NONE;
+    (void)set_up(state);
+    mounts_promises = usual;
+    make_path();
     return 0;
 }
 
@@ -112,6 +128,25 @@ LEASED(without_leases_a_walk_takes_as_many_messages_as_at_an_old_node)
 {
     chmod_elsewhere(b, 0700);
     assert_int_equal(messages_of_walk(), 6);
+}
+
+static unsigned reads_of_walks(unsigned n)
+{
+    const unsigned before = fake_reads(servers[1].m.client);
+
+    while (n--)
+        assert_int_equal(walk(), c);
+    return fake_reads(servers[1].m.client) - before;
+}
+
+/* A node that cannot cache a directory, as while another mount keeps changing it, reads it for each check. */
+TEST_WITH(refused_leases_cost_the_node_hardly_more_reads_than_plain_requests, set_up_uncached_path,
+          tear_down)
+{
+    const unsigned reads = reads_of_walks(200);
+
+    knows_no_leases = true;
+    assert_in_range(reads, 1, reads_of_walks(200) * 11 / 10);
 }
 
 /* --- changes show at once --- */

@@ -426,6 +426,27 @@ TEST(a_request_that_is_repeated_after_a_signal_keeps_its_place)
     end();
 }
 
+/* False also if this machine was slow. */
+static bool leaves_soon_after_one_signal(uint64_t owner)
+{
+    struct process p;
+    queue_up(&p, &w.b, owner, F_WRLCK);
+    const uint64_t kept_until_ns = clock_deadline(WAITER_REPEAT_MS);
+    client_cancel_fire(&p.cancel);
+    T_ERRNO(EINTR, join(&p));
+    T_EVENTUALLY(listed() == 0);
+    return clock_mono_ns() < kept_until_ns;
+}
+
+/* The oldest waiters time out first, so their places would keep the lock idle. */
+TEST(the_place_of_a_request_that_was_never_repeated_is_hardly_kept)
+{
+    uint64_t owner = 1;
+    begin(F_WRLCK);
+    T_EVENTUALLY(leaves_soon_after_one_signal(owner++));
+    end();
+}
+
 TEST(a_close_gives_the_place_up_at_once)
 {
     struct process p;

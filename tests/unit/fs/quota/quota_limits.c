@@ -500,4 +500,30 @@ TEST(every_mount_waits_for_quota_whose_release_a_silent_mount_delays)
     pair_end(&p);
 }
 
+static bool delay_is_older_than(struct volume *v, uint64_t ns)
+{
+    const uint64_t delayed_ns = __atomic_load_n(&v->core->delayed_ns, __ATOMIC_RELAXED);
+    return clock_mono_ns() - delayed_ns > ns;
+}
+
+TEST(others_stop_waiting_if_a_mount_is_always_late)
+{
+    struct pair p = pair_begin();
+    struct mount late = mount_on(p.k);
+    struct key questions, end;
+    p.b.v->core->space_wait_ns = 300000000;
+    (void)make_file(p.a.v, FS_ROOT, "first");
+    (void)make_file(p.a.v, FS_ROOT, "second");
+    T_OK(volume_unlink(p.a.v, FS_ROOT, "first", &root));
+    T_EVENTUALLY(fake_count_keys(p.k, 'O') == 0);
+    range_questions(&questions, &end);
+    fake_mute(late.client, key_view(&questions));
+    T_OK(volume_unlink(p.a.v, FS_ROOT, "second", &root));
+    T_EVENTUALLY(volume_freeing_is_delayed(p.b.v));
+    T_EVENTUALLY(delay_is_older_than(p.b.v, 2000000000));
+    answer_again(late.client);
+    mount_end(&late);
+    pair_end(&p);
+}
+
 T_MAIN()
