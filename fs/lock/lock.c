@@ -459,7 +459,7 @@ static int wait_unlisted(struct change_request *r)
 static void leave_queue(struct vnode *vn, const struct range *want, uint32_t ticket, int rc)
 {
     if (rc)
-        waiting_withdraw(vn->v, vn->ino, want, ticket, rc == -EINTR ? WAITER_REPEAT_MS : 0);
+        waiting_withdraw(vn->v, vn->ino, want, ticket, rc == -EINTR);
     else
         waiting_return_ticket(vn->v, ticket);
 }

@@ -13,7 +13,8 @@
 #define WITHDRAWALS_MAX 1024
 #define WITHDRAW_MS     3000 /* for each request, since other files may be waiting */
 
-#define CONTENDED_FILES 61 /* slots by inode number; the latest file wins */
+#define INTERRUPTIONS   251 /* slots by owner; the latest wins */
+#define CONTENDED_FILES 61  /* slots by inode number; the latest file wins */
 #define CONTENDED_MS    10000
 /* After so many outdated wake-ups in a row, only one in WAKEUP_PROBE is tried. */
 #define WAKEUP_MISSES 4
@@ -22,6 +23,13 @@
 struct contended_file {
     fs_ino ino;
     uint64_t until_ns;
+};
+
+struct interruption {
+    fs_ino ino;
+    uint64_t owner;
+    uint64_t until_ns; /* a request that begins before this repeats the interrupted one */
+    bool is_repeated;
 };
 
 /* A request that has ended without its lock, and may still be listed. */
@@ -44,6 +52,7 @@ struct lock_waits {
     struct contended_file contended[CONTENDED_FILES];
     _Atomic unsigned wakeups; /* since the last whose row was current */
 
+    struct interruption interruptions[INTERRUPTIONS];
     GArray *withdrawals; /* struct leaver, oldest first */
     pthread_cond_t wake;
     struct core_thread withdrawer; /* started on first use */
@@ -273,14 +282,24 @@ static void *withdrawer_main(void *volume)
     return NULL;
 }
 
+/* With the lock held. Returns for how many milliseconds the request keeps its place. */
+static unsigned note_interruption(struct lock_waits *w, fs_ino ino, uint64_t owner)
+{
+    struct interruption *last = &w->interruptions[owner % INTERRUPTIONS];
+    const bool was_repeated = last->ino == ino && last->owner == owner && last->is_repeated;
+    *last = (struct interruption){ino, owner, clock_deadline(WAITER_REPEAT_MS)};
+    return was_repeated ? WAITER_REPEAT_MS : WAITER_RESTART_MS;
+}
+
 void waiting_withdraw(struct volume *v, fs_ino ino, const struct range *want, uint32_t ticket,
-                      unsigned keep_ms)
+                      bool interrupted)
 {
     if (!ticket)
         return;
     struct lock_waits *w = v->waiting;
-    struct leaver l = {ino, *want, ticket, clock_mono_ns() + keep_ms * UINT64_C(1000000)};
     pthread_mutex_lock(&w->lock);
+    const unsigned keep_ms = interrupted ? note_interruption(w, ino, want->owner) : 0;
+    struct leaver l = {ino, *want, ticket, clock_mono_ns() + keep_ms * UINT64_C(1000000)};
     if (w->withdrawals->len < WITHDRAWALS_MAX)
         g_array_append_val(w->withdrawals, l);
     else
@@ -300,8 +319,11 @@ static bool is_kept_for_owner(const struct leaver *l, fs_ino ino, const struct r
 uint32_t waiting_resume(struct volume *v, fs_ino ino, const struct range *want)
 {
     struct lock_waits *w = v->waiting;
+    struct interruption *last = &w->interruptions[want->owner % INTERRUPTIONS];
     uint32_t ticket = 0;
     pthread_mutex_lock(&w->lock);
+    if (last->ino == ino && last->owner == want->owner)
+        last->is_repeated = clock_mono_ns() < last->until_ns;
     for (guint i = 0; !ticket && i < w->withdrawals->len; i++) {
         const struct leaver *l = leaver_at(w, i);
         if (is_kept_for_owner(l, ino, want) && l->want.write == want->write &&

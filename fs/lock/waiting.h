@@ -11,18 +11,21 @@
 
 /* A listed waiter reads the row so often, because a mount that has died wakes nobody. */
 #define WAITER_POLL_MS 1000
-/* An interrupted request keeps its place so long: for a signal handler, and a guest's round trip. It is well below a
- * poll, or the mount's other waiters would be struck with it. */
-#define WAITER_REPEAT_MS 500
+/* How long an interrupted request keeps its place, during which a free lock may lie idle. A program that has timed out
+ * will not come back, so the first time is only enough for the kernel to restart the call. The second applies if the
+ * request itself repeats an interrupted one, and allows for a signal handler and a guest's round trip. It is well below
+ * a poll, or the mount's other waiters would be struck with it. */
+#define WAITER_RESTART_MS 10
+#define WAITER_REPEAT_MS  500
 
 /* A ticket that no other request of this mount has. */
 uint32_t waiting_take_ticket(struct volume *v);
 void waiting_return_ticket(struct volume *v, uint32_t ticket); /* 0 is fine */
-/* For a request that has failed. After keep_ms, returns its ticket and removes its record from the file's row, in the
- * background. If that fails, the record is struck. Ticket 0 is fine. */
+/* For a request that has failed. Returns its ticket and removes its record from the file's row, in the background; if it
+ * was interrupted, after one of the times above. If that fails, the record is struck. Ticket 0 is fine. */
 void waiting_withdraw(struct volume *v, fs_ino ino, const struct range *want, uint32_t ticket,
-                      unsigned keep_ms);
-/* Takes over the ticket that is kept for an equal request; 0: there is none. */
+                      bool interrupted);
+/* For each request that may wait. Takes over the ticket that is kept for an equal request; 0: there is none. */
 uint32_t waiting_resume(struct volume *v, fs_ino ino, const struct range *want);
 /* The owner unlocks this range, as at a close. Returns the tickets that are kept for it there. */
 void waiting_abandon(struct volume *v, fs_ino ino, const struct range *unlocked);
