@@ -165,6 +165,9 @@ NODISCARD int volume_backoff(unsigned n);
 void volume_freed(struct volume *v);
 /* Notes that removed files still wait for the answer of a mount that is slow to give it. */
 void volume_freeing_delayed(struct volume *v);
+/* The same for files that another mount has removed; only the keeper calls it. It has no effect once such delays have
+ * gone on for a minute: their cause is then no failure, which would end, but a mount that is always late. */
+void volume_freeing_delayed_elsewhere(struct volume *v);
 bool volume_freeing_is_delayed(struct volume *v); /* or was a moment ago */
 /* Whether a write that began at began_ns and got ENOSPC is therefore worth a retry. The time is
  * bounded, because files may keep being deleted on nodes where that does not help. */

@@ -48,6 +48,9 @@ struct core_state {
     uint64_t freed_ns;      /* atomic: when this mount last deleted file data; 0: never */
     uint64_t space_wait_ns; /* how long after that a write waits for space */
     uint64_t delayed_ns;    /* atomic: of the last volume_freeing_delayed; 0: never */
+    struct {
+        uint64_t first_ns, last_ns;
+    } elsewhere; /* the keeper's: the present series of volume_freeing_delayed_elsewhere */
 
     uint64_t space_margin;   /* atomic: with fewer bytes left, space is tight; 0: never */
     uint64_t room;           /* atomic: see volume_space_left */

@@ -14,6 +14,7 @@
 #define BACKGROUND_WAIT_MS 1000
 /* A write waits for delayed removals for two sessions at most: a mount may keep its session and not answer. */
 #define DELAY_MAX_NS UINT64_C(60000000000)
+#define SERIES_WAITS 6 /* times space_wait_ns: longer than the session of a dead mount lasts */
 
 static __thread struct client_cancel *thread_cancel;
 static __thread unsigned thread_patience_ms;
@@ -384,6 +385,17 @@ void volume_freed(struct volume *v)
 void volume_freeing_delayed(struct volume *v)
 {
     __atomic_store_n(&v->core->delayed_ns, clock_mono_ns(), __ATOMIC_RELAXED);
+}
+
+void volume_freeing_delayed_elsewhere(struct volume *v)
+{
+    struct core_state *core = v->core;
+    const uint64_t now_ns = clock_mono_ns(), series_ns = SERIES_WAITS * core->space_wait_ns;
+    if (!core->elsewhere.last_ns || now_ns - core->elsewhere.last_ns >= series_ns)
+        core->elsewhere.first_ns = now_ns;
+    core->elsewhere.last_ns = now_ns;
+    if (now_ns - core->elsewhere.first_ns < series_ns)
+        volume_freeing_delayed(v);
 }
 
 bool volume_freeing_is_delayed(struct volume *v)

@@ -167,7 +167,7 @@ static int answer(struct keeper *k, uint64_t asker, struct bytes question)
         return 0;
     if (last && last->round == round) {
         if (clock_mono_ns() - last->ns >= OVERDUE_NS) /* another mount has not answered */
-            volume_freeing_delayed(k->v);
+            volume_freeing_delayed_elsewhere(k->v);
         return 0;
     }
     struct enc e CLEANUP(enc_finish) = {0};
