@@ -13,7 +13,14 @@
 
 #define DIRECTORIES_MAX 1024
 #define RECENT_NS       UINT64_C(250000000)
+#define PASSES_MAX      15U
 #define ACCESS_ACL      "system.posix_acl_access"
+
+/* A node that cannot cache a directory reads more for a GUEST_LEASE than for the request that it replaces. So after
+ * each refusal, more requests are passed on as they are. */
+struct backoff {
+    unsigned passes, next_passes;
+};
 
 struct directory {
     uint64_t ino;
@@ -22,6 +29,7 @@ struct directory {
     uint64_t uncounted; /* lookups that the kernel holds, and the node has not seen */
     struct lease
         asked; /* what the last request would have got; a refusal is not repeated at once */
+    struct backoff lookups, getattrs;
 
     struct lease lease; /* of the next two */
     struct fuse_attr attr;
@@ -228,6 +236,20 @@ static int ask(struct cache_call *k, const struct directory *first, struct guest
 
 /* --- requests --- */
 
+static bool backoff_passes(struct backoff *b)
+{
+    if (b->passes == 0)
+        return false;
+    b->passes--;
+    return true;
+}
+
+static void backoff_note(struct backoff *b, bool is_leased)
+{
+    *b = is_leased ? (struct backoff){0}
+                   : (struct backoff){b->next_passes, MIN(2 * b->next_passes + 1, PASSES_MAX)};
+}
+
 static int pass_lookup(struct cache_call *k, const char *name)
 {
     struct directories *all = k->cache->directories;
@@ -254,6 +276,8 @@ int directories_lookup(struct cache_call *k)
     struct fuse_entry_out entry = {.nodeid = d->ino, .attr = d->attr};
     d = use(c->directories, d->ino);
     if (!lease_holds(c, d->lease) || !lease_holds(c, d->name_lease)) {
+        if (backoff_passes(&d->lookups))
+            return pass_lookup(k, name);
         struct guest_lease_out now;
         const int r = ask(k, d, &now);
         if (r || k->reply)
@@ -261,6 +285,7 @@ int directories_lookup(struct cache_call *k)
         d = find(c->directories, entry.nodeid);
         if (!d || !(now.flags & GUEST_NAME_FOUND))
             return pass_lookup(k, name);
+        backoff_note(&d->lookups, now.flags & GUEST_NAME_LEASED);
         entry.attr = now.attr;
     }
     d->uncounted++;
@@ -290,15 +315,20 @@ int directories_getattr(struct cache_call *k)
 
     if (!find(c->directories, k->head.nodeid))
         return pass_getattr(k);
-    const struct directory *d = use(c->directories, k->head.nodeid);
+    struct directory *d = use(c->directories, k->head.nodeid);
     struct fuse_attr_out out = {.attr = d->attr};
     if (!lease_holds(c, d->lease)) {
+        if (backoff_passes(&d->getattrs))
+            return pass_getattr(k);
         struct guest_lease_out now;
         const int r = ask(k, d, &now);
         if (r || k->reply)
             return r;
         if (!(now.flags & GUEST_FOUND))
             return pass_getattr(k);
+        d = find(c->directories, k->head.nodeid);
+        if (d)
+            backoff_note(&d->getattrs, now.flags & GUEST_LEASED);
         out.attr = now.attr;
     }
     memcpy(cache_reply(k, 0, sizeof(out)), &out, sizeof(out));
