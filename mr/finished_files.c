@@ -2,6 +2,7 @@
 #include "mr/finished_files.h"
 
 #include "cluster/base/level.h"
+#include "mr/base/compression.h"
 #include "mr/glob.h"
 
 struct unfinished_file {
@@ -47,26 +48,65 @@ struct search {
     const struct batch_run *run;
     GHashTable *paths; /* of the listing, and of what was found so far */
     GHashTable *files; /* of the listing, by inode */
+    GHashTable *stems; /* of the listing's paths that were no items so far */
     GArray *found, *unfinished;
     struct errmsg *msg;
 };
 
+/* The path without the suffix of a compressed file; g_free. */
+static char *stem_of(struct bytes path)
+{
+    return g_strndup((const char *)path.p,
+                     path.n - strlen(compression_suffix(compression_of(path))));
+}
+
+/* A file that was compressed or decompressed, as by logrotate, is still there, and must not count twice. */
 static bool is_missing(const struct search *s, const struct split_record *input)
 {
     g_autofree char *path = g_strndup((const char *)input->path.p, input->path.n);
     const struct glob_file file = {.ino = input->ino, .snapshot = input->snapshot};
-    return !g_hash_table_contains(s->paths, path) && !g_hash_table_contains(s->files, &file);
+    if (g_hash_table_contains(s->paths, path) || g_hash_table_contains(s->files, &file))
+        return false;
+    g_autofree char *stem = stem_of(input->path);
+    return !g_hash_table_contains(s->stems, stem);
+}
+
+/* Fills `stems`, while `paths` has only the listing. */
+static int find_new_files(struct search *s, const struct state_pair *splits, size_t n_splits)
+{
+    g_autoptr(GHashTable) known = g_hash_table_new(NULL, NULL); /* keys of `paths` */
+    for (size_t task = 0; task < n_splits; task++) {
+        struct arena a CLEANUP(arena_finish) = {0};
+        struct split_record *inputs;
+        uint32_t n;
+        const int rc = dec_splits(splits[task].value, &a, &inputs, &n);
+        if (rc < 0)
+            return rc;
+        for (uint32_t i = 0; i < n; i++) {
+            const char *path =
+                arena_printf(&a, "%.*s", (int)inputs[i].path.n, (const char *)inputs[i].path.p);
+            g_hash_table_add(known, g_hash_table_lookup(s->paths, path));
+        }
+    }
+    GHashTableIter all;
+    g_hash_table_iter_init(&all, s->paths);
+    for (void *path; g_hash_table_iter_next(&all, &path, NULL);)
+        if (!g_hash_table_contains(known, path))
+            g_hash_table_add(s->stems, stem_of(bytes_str(path)));
+    return 0;
 }
 
 static int add_missing(struct search *s, const GArray *finished)
 {
     for (guint i = 0; i < finished->len; i++) {
         const struct finished_file *f = &g_array_index(finished, struct finished_file, i);
-        if (!is_missing(s, &f->input))
+        const bool can_keep = client_level(s->run->state->client) >= LEVEL_10;
+        const bool has_no_output = f->entry.id && !f->entry.printed && !f->entry.files.n;
+        if (!is_missing(s, &f->input) || (!can_keep && has_no_output))
             continue;
         const char *path = arena_printf(s->run->arena, "%.*s", (int)f->input.path.n,
                                         (const char *)f->input.path.p);
-        if (client_level(s->run->state->client) < LEVEL_10)
+        if (!can_keep)
             return errmsg_set(
                 s->msg, -ERR_CONFIG,
                 "%s was deleted, and its results would be lost because some nodes or "
@@ -120,7 +160,8 @@ int finished_files_deleted(const struct batch_run *r, const GArray *listing, con
     g_autoptr(GHashTable) paths = g_hash_table_new(g_str_hash, g_str_equal);
     g_autoptr(GHashTable) files = glob_file_set_create();
     g_autoptr(GArray) unfinished = g_array_new(FALSE, FALSE, sizeof(struct unfinished_file));
-    struct search s = {r, paths, files, to, unfinished, msg};
+    g_autoptr(GHashTable) stems = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    struct search s = {r, paths, files, stems, to, unfinished, msg};
     for (guint i = 0; i < listing->len; i++) {
         struct glob_file *f = &g_array_index(listing, struct glob_file, i);
         g_hash_table_add(paths, (void *)(uintptr_t)f->path);
@@ -129,9 +170,7 @@ int finished_files_deleted(const struct batch_run *r, const GArray *listing, con
     struct state_task *tasks = NULL;
     struct state_pair *splits = NULL;
     size_t n_tasks = 0, n_splits = 0;
-    int rc = more ? add_missing(&s, more) : 0;
-    if (rc == 0)
-        rc = state_some_tasks(r->state, r->arena, r->name, r->epoch, TASK_MAP, 0, UINT32_MAX,
+    int rc = state_some_tasks(r->state, r->arena, r->name, r->epoch, TASK_MAP, 0, UINT32_MAX,
                               &tasks, &n_tasks);
     if (rc == 0)
         rc = state_scan(r->state, r->arena,
@@ -140,6 +179,10 @@ int finished_files_deleted(const struct batch_run *r, const GArray *listing, con
                         &splits, &n_splits);
     if (rc == 0 && n_tasks != n_splits)
         rc = -ERR_CORRUPT;
+    if (rc == 0)
+        rc = find_new_files(&s, splits, n_splits);
+    if (rc == 0 && more)
+        rc = add_missing(&s, more);
     for (size_t i = 0; i < n_tasks && rc == 0; i++)
         rc = search_task(&s, &tasks[i].rec, splits[i].value);
     if (rc == 0)

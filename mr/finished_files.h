@@ -36,8 +36,8 @@ struct batch_run {
 /* Appends those of one task, as struct finished_file. splits: its stored input. */
 NODISCARD int finished_files_of_task(const struct batch_run *r, const struct task_record *t,
                                      struct bytes splits, GArray *to);
-/* Appends those of all tasks, and of `more`, that the listing (of struct glob_file) has neither by path nor by inode.
- * `more` may be NULL. -ERR_CONFIG with msg: their results could not be kept. */
+/* Appends those of all tasks, and of `more`, that the listing (of struct glob_file) has neither by path nor by inode,
+ * nor as a new file whose path differs only in the suffix of a compression. `more` may be NULL. -ERR_CONFIG with msg: their results could not be kept. */
 NODISCARD int finished_files_deleted(const struct batch_run *r, const GArray *listing,
                                      const GArray *more, GArray *to,
                                      struct dropped_files *ret_dropped, struct errmsg *msg);

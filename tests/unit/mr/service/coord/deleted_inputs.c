@@ -172,33 +172,26 @@ TEST(a_file_is_deleted_only_if_the_listing_has_it_under_no_name)
     rig_end(&b.g);
 }
 
-/* The command's input is decompressed, so the empty member prints nothing, and the old result would show. */
-static void save_compressed(struct batch *b, const char *path)
-{
-    static const char empty[20] = "\x1f\x8b\x08\0\0\0\0\0\0\x03\x03";
-    rig_write(&b->g, path, empty, sizeof empty);
-}
-
 TEST(a_file_that_was_compressed_meanwhile_does_not_count_twice)
 {
     struct batch b;
     g_string_free(begin(&b, 3), TRUE);
-    save_compressed(&b, "/in/100.gz");
+    batch_save(&b, "100.gz", "packed\n");
     batch_save(&b, "100", NULL);
     batch_resume(&b, "done");
-    batch_expect_output(&b, "102\n");
+    batch_expect_output(&b, "packed\n102\n");
     rig_end(&b.g);
 }
 
 TEST(a_compressed_file_that_was_an_item_of_its_own_replaces_no_deleted_one)
 {
     struct batch b;
-    g_autoptr(GString) all = begin(&b, 3);
-    save_compressed(&b, "/in/100.gz");
+    g_string_free(begin(&b, 3), TRUE);
+    batch_save(&b, "100.gz", "packed\n");
     batch_resume(&b, "done");
     batch_save(&b, "100", NULL);
     batch_resume(&b, "done");
-    batch_expect_output(&b, all->str);
+    batch_expect_output(&b, "100\npacked\n102\n");
     rig_end(&b.g);
 }
 
@@ -310,8 +303,8 @@ TEST(at_level_9_the_input_of_an_item_without_output_may_be_deleted)
 {
     struct batch b;
     batch_begin(&b, 1);
-    batch_files(&b, 2);
-    T_OK(rig_submit(&b.g, "x", FILES "input: /in\nmap: grep -q 100 $1\n"));
+    batch_files(&b, 3);
+    T_OK(rig_submit(&b.g, "x", FILES "input: /in\nmap: grep -qv 101 $1\n"));
     assert_string_equal(rig_wait(&b.g, "x"), "done");
     fake_level(b.g.cluster, LEVEL_9);
     batch_save(&b, "100", NULL);
