@@ -17,29 +17,28 @@ static bool is_final(const struct task_record *t, uint32_t generation)
     return true;
 }
 
-static uint32_t generation_of_row(const struct state_pair *row)
-{
+struct row_id {
     uint32_t task, generation;
-    key_extra_of(row->key, &task, &generation);
-    return generation;
+};
+
+static struct row_id id_of(const struct state_pair *row)
+{
+    struct row_id id;
+    key_extra_of(row->key, &id.task, &id.generation);
+    return id;
 }
 
-/* end: the first generation that is left out. */
-static int load(struct state *s, struct arena *a, struct bytes name, uint64_t epoch,
-                const struct task_record *t, uint32_t end, struct journal *to)
+/* rows: of this task, in order. */
+static void add_rows(struct arena *a, const struct task_record *t, const struct state_pair *rows,
+                     size_t n, struct journal *to)
 {
-    struct arena own CLEANUP(arena_finish) = {0};
     struct enc joined CLEANUP(enc_finish) = {0};
-    struct state_pair *rows;
-    size_t n = 0;
-    int rc = state_scan(
-        s, &own,
-        key_journal(&own, s->shards, name, epoch, t->index, journal_first_generation(t), 0),
-        key_journal(&own, s->shards, name, epoch, t->index, end, 0), &rows, &n);
-    for (size_t i = 0; i < n && rc == 0; i++) {
-        const uint32_t generation = generation_of_row(&rows[i]);
+    for (size_t i = 0; i < n; i++) {
+        const uint32_t generation = id_of(&rows[i]).generation;
+        if (generation < journal_first_generation(t))
+            continue;
         enc_raw(&joined, rows[i].value.p, rows[i].value.n);
-        if (i + 1 < n && generation_of_row(&rows[i + 1]) == generation)
+        if (i + 1 < n && id_of(&rows[i + 1]).generation == generation)
             continue;
         const bool final = is_final(t, generation);
         struct dec d = dec_of(arena_copy(a, enc_view(&joined)));
@@ -48,6 +47,21 @@ static int load(struct state *s, struct arena *a, struct bytes name, uint64_t ep
                 journal_add(to, &x);
         enc_reset(&joined);
     }
+}
+
+/* end: the first generation that is left out. */
+static int load(struct state *s, struct arena *a, struct bytes name, uint64_t epoch,
+                const struct task_record *t, uint32_t end, struct journal *to)
+{
+    struct arena own CLEANUP(arena_finish) = {0};
+    struct state_pair *rows;
+    size_t n;
+    int rc = state_scan(
+        s, &own,
+        key_journal(&own, s->shards, name, epoch, t->index, journal_first_generation(t), 0),
+        key_journal(&own, s->shards, name, epoch, t->index, end, 0), &rows, &n);
+    if (rc == 0)
+        add_rows(a, t, rows, n, to);
     return rc;
 }
 
@@ -62,4 +76,34 @@ int journal_rows_load_current(struct state *s, struct arena *a, struct bytes nam
 {
     return load(s, a, name, epoch, t, t->winner ? generation_of_attempt(t->winner) + 1 : UINT32_MAX,
                 to);
+}
+
+static uint64_t count_done(const struct task_record *t, const struct state_pair *rows, size_t n)
+{
+    struct arena a CLEANUP(arena_finish) = {0};
+    struct journal *saved CLEANUP(journal_destroy) = journal_create();
+    uint64_t done = 0;
+    add_rows(&a, t, rows, n, saved);
+    for (guint i = 0; i < saved->entries->len; i++)
+        done += ((const struct journal_entry *)saved->entries->pdata[i])->state == ITEM_DONE;
+    return MIN(done, t->items);
+}
+
+int journal_rows_count_done(struct state *s, struct bytes name, uint64_t epoch,
+                            const struct state_task *tasks, size_t n_tasks, uint64_t *sum)
+{
+    struct arena a CLEANUP(arena_finish) = {0};
+    struct state_pair *rows;
+    size_t n, end = 0;
+    int rc = state_scan(
+        s, &a, key_journal(&a, s->shards, name, epoch, tasks[0].rec.index, 0, 0),
+        key_journal(&a, s->shards, name, epoch, tasks[n_tasks - 1].rec.index, UINT32_MAX, 0), &rows,
+        &n);
+    for (size_t i = 0; i < n_tasks && rc == 0; i++) {
+        const size_t first = end;
+        while (end < n && id_of(&rows[end]).task == tasks[i].rec.index)
+            end++;
+        *sum += count_done(&tasks[i].rec, rows + first, end - first);
+    }
+    return rc;
 }

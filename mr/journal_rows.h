@@ -46,3 +46,8 @@ NODISCARD int journal_rows_load(struct state *s, struct arena *a, struct bytes n
 NODISCARD int journal_rows_load_current(struct state *s, struct arena *a, struct bytes name,
                                         uint64_t epoch, const struct task_record *t,
                                         struct journal *to);
+/* Adds to *sum the finished items that journal_rows_load would find. tasks: one or more, with consecutive indexes. All
+ * their rows are in memory at once. */
+NODISCARD int journal_rows_count_done(struct state *s, struct bytes name, uint64_t epoch,
+                                      const struct state_task *tasks, size_t n_tasks,
+                                      uint64_t *sum);

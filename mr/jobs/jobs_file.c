@@ -18,6 +18,8 @@
 #define WAIT_MS  20000
 #define CLEAN_MS 3000 /* that `wait` gives the coordinator to clean up; there may be none */
 
+#define JOURNALS_PER_SCAN 128
+
 static const char readme[] =
     "To run a MapReduce job, copy a file NAME.job into this directory. Manual: raftfs-job(5).\n"
     "\n"
@@ -153,25 +155,27 @@ static struct job_progress progress_of_spec(const struct job_record *j)
     return (struct job_progress){.stages = spec->stages, .notes_reduces = text_notes_reduces(spec)};
 }
 
-/* Adds the items of this task whose results a resume would keep. */
-static int add_saved_items(struct state *st, struct bytes name, const struct job_record *j,
-                           const struct state_task *t, uint64_t *sum)
+static uint64_t items_of_winner(const struct state_task *t)
 {
-    const struct task_record *r = &t->rec;
-    if (r->winner) {
-        const uint64_t all = text_progress_of(t, 1, NULL, 0).items_done;
-        *sum += all - MIN(all, counters_get(r->counters, r->n_counters, SKIPPED_PREFIX "records", 0));
-        return 0;
+    const uint64_t all = text_progress_of(t, 1, NULL, 0).items_done;
+    return all - MIN(all, counters_get(t->rec.counters, t->rec.n_counters, SKIPPED_PREFIX "records", 0));
+}
+
+/* Counts the items whose results a resume would keep. Neighbours without a winner share a scan of their journals. */
+static int count_saved_items(struct state *st, struct bytes name, const struct job_record *j,
+                             const struct state_task *maps, uint64_t *sum)
+{
+    int rc = 0;
+    for (uint32_t i = 0, end; i < j->maps && rc == 0; i = end) {
+        end = i + 1;
+        if (maps[i].rec.winner) {
+            *sum += items_of_winner(&maps[i]);
+        } else if (maps[i].rec.started || j->resumed) {
+            while (end < MIN(j->maps, i + JOURNALS_PER_SCAN) && !maps[end].rec.winner)
+                end++;
+            rc = journal_rows_count_done(st, name, j->epoch, maps + i, end - i, sum);
+        }
     }
-    if (!r->started && !j->resumed)
-        return 0;
-    struct arena a CLEANUP(arena_finish) = {0};
-    struct journal *saved CLEANUP(journal_destroy) = journal_create();
-    int rc = journal_rows_load(st, &a, name, j->epoch, r, saved);
-    uint64_t done = 0;
-    for (guint i = 0; i < saved->entries->len; i++)
-        done += ((const struct journal_entry *)saved->entries->pdata[i])->state == ITEM_DONE;
-    *sum += MIN(done, r->items);
     return rc;
 }
 
@@ -184,11 +188,8 @@ static int settle_progress(struct state *st, struct bytes name, const struct job
     p->map.running = p->reduce.running = 0;
     if (!resume_has_work(st, j))
         return 0;
-    int rc = 0;
     p->map.items_done = 0;
-    for (uint32_t i = 0; i < j->maps && rc == 0; i++)
-        rc = add_saved_items(st, name, j, &p->maps[i], &p->map.items_done);
-    return rc;
+    return count_saved_items(st, name, j, p->maps, &p->map.items_done);
 }
 
 static int load_progress(struct state *st, struct arena *a, struct bytes name,
