@@ -25,7 +25,8 @@ struct drain {
     /* As of the last survey. */
     enum outlook outlook; /* the worst of all groups */
     struct errmsg why;    /* of that group, unless it is safe */
-    bool leads;
+    bool leads;           /* a group that it is going to hand over */
+    bool keeps_lead;      /* of a group whose other disks are full */
     struct errmsg silent; /* why the node does not answer; empty: it does */
 };
 
@@ -99,6 +100,24 @@ static bool depends_on(const struct survey *s, const struct group_view *g, uint3
     return false;
 }
 
+/* A node hands over to one with a full disk only when it stops. */
+static bool others_are_full(const struct survey *s, const struct group_view *g, uint32_t node)
+{
+    struct replica_view all[NODES_MAX];
+    const unsigned n = redundancy_members(&s->groups, g, all);
+    bool any = false;
+    for (unsigned i = 0; i < n; i++) {
+        const struct status_node *other = status_node(&s->groups, all[i].is.node);
+        if (all[i].is.node == node || !replica_votes(&all[i].is) || !other || !other->reply ||
+            is_drained(s, other->node))
+            continue;
+        if (status_counter(other->reply, "disk_room", UINT64_MAX) > 0)
+            return false;
+        any = true;
+    }
+    return any;
+}
+
 static void judge(struct drain *d, const struct survey *s)
 {
     uint32_t absent[NODES_MAX + 1] = {d->node};
@@ -106,7 +125,7 @@ static void judge(struct drain *d, const struct survey *s)
     for (uint32_t i = 0; i < s->members.reply.n_members; i++)
         if (s->members.reply.members[i].roles & MEMBER_DRAINED)
             absent[n++] = s->members.reply.members[i].node;
-    d->leads = false;
+    d->leads = d->keeps_lead = false;
     d->outlook = OUTLOOK_SAFE;
     /* Only the leader's list is sure to have all marks up to ours. */
     if (s->members.reply.n_members == 0 || (d->marked && !is_drained(s, d->node))) {
@@ -119,7 +138,10 @@ static void judge(struct drain *d, const struct survey *s)
         const struct group_view *g = &g_array_index(s->groups.all, struct group_view, i);
         enum outlook o = depends_on(s, g, d->node) ? redundancy_without(&s->groups, g, absent, n)
                                                    : OUTLOOK_SAFE;
-        d->leads |= g->leader == d->node;
+        if (g->leader == d->node && others_are_full(s, g, d->node))
+            d->keeps_lead = true;
+        else if (g->leader == d->node)
+            d->leads = true;
         if (o > d->outlook) {
             d->outlook = o;
             explain(d, s, g);
@@ -239,7 +261,12 @@ int drain_node(const struct ctl *ctl, struct client *c, uint32_t node, bool forc
     if (d.silent.text[0])
         printf("n%u is drained. It does not answer: %s.\n", node, d.silent.text);
     else if (d.outlook != OUTLOOK_SAFE)
-        printf("n%u is drained and leads nothing, but %s.\n", node, d.why.text);
+        printf("n%u is drained%s, but %s.\n", node, d.keeps_lead ? "" : " and leads nothing",
+               d.why.text);
+    else if (d.keeps_lead)
+        printf("n%u is drained and can be stopped. Until then it leads the groups whose other "
+               "disks are full. It keeps its data.\n",
+               node);
     else
         printf("n%u is drained: it leads nothing and can be stopped. It keeps its data.\n", node);
     if (guests < 0)
