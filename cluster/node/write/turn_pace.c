@@ -42,9 +42,11 @@ void turn_paces_finish(struct turn_paces *all)
 
 bool turn_paces_expire(struct turn_paces *all, uint64_t now_ns)
 {
-    while (all->clients->len > 0 &&
-           pace_at(all, 0)->ended_ns + TURN_MEMORY_MS * NS_PER_MS <= now_ns)
-        g_array_remove_index(all->clients, 0);
+    for (guint i = all->clients->len; i-- > 0;) {
+        const struct pace *p = pace_at(all, i);
+        if (p->ended_ns + p->rest_ns + TURN_MEMORY_MS * NS_PER_MS <= now_ns)
+            g_array_remove_index(all->clients, i);
+    }
     return all->clients->len == 0;
 }
 
@@ -74,7 +76,7 @@ static uint64_t rest_after(const struct pace *own, const struct turn_paces *othe
     }
     const uint64_t free_ns = fastest_ns == UINT64_MAX ? 0 : MIN(fastest_ns, charged_ns(own));
     const uint64_t rest_ns = REST_FACTOR * (charged_ns(own) - free_ns);
-    return rest_ns < TICK_NS ? rest_ns : MIN(rest_ns * slow, TURN_REST_MAX_MS * NS_PER_MS);
+    return rest_ns < TICK_NS ? rest_ns : slow * MIN(rest_ns, TURN_REST_MAX_MS * NS_PER_MS);
 }
 
 void turn_pace_note(struct turn_paces *all, struct turn_outcome turn, uint64_t now_ns)

@@ -68,6 +68,17 @@ TEST(a_rest_has_a_limit)
     assert_int_equal(rest_ms(FAR, true), TURN_REST_MAX_MS);
 }
 
+TEST(the_limit_grows_with_the_slow_clients_or_they_would_fill_all_the_time)
+{
+    begin();
+    for (unsigned round = 0; round < 3; round++)
+        for (uint64_t client = FAR; client < FAR + 6; client++) {
+            turn(NEAR, 1);
+            turn(client, 301);
+        }
+    assert_int_equal(rest_ms(FAR + 5, true), 6 * 3 * 300);
+}
+
 TEST(a_rest_ends_early_if_nobody_uses_the_row)
 {
     begin();
