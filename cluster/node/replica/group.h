@@ -244,7 +244,7 @@ int group_propose(struct group *g, enum kv_command cmd, struct bytes body, struc
 /* The request waits for a read point and is then served (node.on_read). A follower takes it, too,
  * if r->anywhere is set. */
 void group_read(struct group *g, struct request *r);
-/* A node that is drained or has a slow disk leaves the reads of clients and jobs to the leader. */
+/* A drained node leaves the reads of clients and jobs to the leader, and so may one with a slow disk. */
 bool group_offers_reads(const struct group *g);
 /* True: the result that was just read under `read` may be answered. False: the lease ended
  * meanwhile, and the request, which is taken over, waits for another read point. */

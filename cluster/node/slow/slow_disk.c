@@ -18,6 +18,7 @@
 #define IDLE_PERIODS    3 /* without a log write, after which its figures are dropped */
 #define PATIENCE_MAX_MS 10000
 #define HUNG_MS         3000 /* for the status, however slow the writes before were */
+#define NEAR_US         5000 /* the round trip within one site */
 
 struct period {
     uint64_t transferred_before;
@@ -34,6 +35,7 @@ struct strikes {
 struct slow_disk {
     struct period period;
     uint64_t log_us, log_bytes, log_rate, sync_us, read_us; /* link/report.h */
+    uint64_t sync_deviation_us;                             /* likewise */
     uint64_t longest_ended_us;                              /* of recent log writes; it fades */
     unsigned idle_periods;
     bool wants_read_time;
@@ -136,8 +138,11 @@ void slow_disk_count_write(struct node *n, uint64_t took_us, uint64_t bytes)
     d->period.log_bytes += bytes;
     d->period.log_writes++;
     d->longest_ended_us = MAX(d->longest_ended_us, took_us);
-    if (bytes < SMALL_BYTES)
-        d->sync_us = (3 * d->sync_us + took_us) / 4;
+    if (bytes >= SMALL_BYTES)
+        return;
+    const uint64_t off_us = MAX(took_us, d->sync_us) - MIN(took_us, d->sync_us);
+    d->sync_deviation_us = (3 * d->sync_deviation_us + off_us) / 4;
+    d->sync_us = (3 * d->sync_us + took_us) / 4;
 }
 
 /* False: the log was idle in this period. */
@@ -196,9 +201,16 @@ static void judge_log(struct node *n)
 
 /* --- groups ----------------------------------------------------------------------------------- */
 
-static uint64_t sync_us_of(const struct node *n, const struct peer *p)
+/* An entry may wait for the sync before its own, and both may be long ones. */
+static uint64_t jitter_us(uint64_t sync_us, uint64_t deviation_us)
 {
-    return report_latest(p)->m.sync_us;
+    return 2 * sync_us + 4 * MIN(deviation_us, sync_us / 2);
+}
+
+static uint64_t jitter_us_of(const struct node *n, const struct peer *p)
+{
+    const struct msg_node_report *r = &report_latest(p)->m;
+    return jitter_us(r->sync_us, r->sync_deviation_us);
 }
 
 static uint64_t longest_us_of(const struct node *n, const struct peer *p)
@@ -221,10 +233,21 @@ static uint64_t among_voters(const struct group *g, unsigned count,
     return count > 0 ? all.values[count - 1] : 0;
 }
 
-uint64_t slow_disk_sync_ns(const struct group *g)
+uint64_t slow_disk_jitter_ns(const struct group *g)
 {
-    const uint64_t others = among_voters(g, raft_get_conf(g->raft)->n_voters / 2, sync_us_of);
-    return 1000 * MAX(g->node->slow_disk->sync_us, others);
+    const struct slow_disk *d = g->node->slow_disk;
+    const uint64_t others = among_voters(g, raft_get_conf(g->raft)->n_voters / 2, jitter_us_of);
+    return 1000 * MAX(jitter_us(d->sync_us, d->sync_deviation_us), others);
+}
+
+bool slow_disk_prefers_leader(const struct group *g)
+{
+    struct node *n = g->node;
+    if (!(n->slow_parts & SLOW_DISK_PARTS) || (n->slow_parts & SLOW_LINK_PARTS))
+        return false;
+    const struct peer *p = peer_find(n, g->leader);
+    return p && p->link && !(fitness_rank(g, g->leader) & UNFIT_SLOW) &&
+           conn_backlog(p->link).round_trip_us < NEAR_US;
 }
 
 /* An entry also waits for the write before its own. */
@@ -233,14 +256,21 @@ static unsigned patience_ticks(uint64_t usual_us)
     return (unsigned)TICKS(MIN((SLOW_FACTOR + 1) * usual_us / 1000, PATIENCE_MAX_MS));
 }
 
-/* A successor would need a majority without this node. */
-static void advise_core(struct group *g)
+/* A successor would need a majority without this node. But one slow voter does not excuse a disk that hangs. */
+static unsigned disk_patience(const struct group *g)
 {
     const unsigned majority = raft_get_conf(g->raft)->n_voters / 2 + 1;
+    const unsigned by_successor = patience_ticks(among_voters(g, majority, longest_us_of));
+    const unsigned by_fastest = patience_ticks(among_voters(g, majority - 1, longest_us_of));
+    return MAX(by_fastest, MIN(by_successor, (unsigned)TICKS(HUNG_MS)));
+}
+
+static void advise_core(struct group *g)
+{
     const bool writes = g->node->log_busy || g->node->log_full;
     raft_set_successor(g->raft, writes ? fitness_successor(g) : RAFT_NONE);
     if (writes)
-        raft_set_disk_patience(g->raft, patience_ticks(among_voters(g, majority, longest_us_of)));
+        raft_set_disk_patience(g->raft, disk_patience(g));
 }
 
 const struct replica_part slow_disk_part = {.tick = advise_core};
@@ -276,6 +306,7 @@ struct msg_node_report slow_disk_figures(const struct node *n)
         .log_rate = d->log_rate,
         .longest_log_us = narrow(MAX(d->longest_ended_us, node_log_ticks(n) * TICK_US)),
         .sync_us = narrow(d->sync_us),
+        .sync_deviation_us = narrow(d->sync_deviation_us),
         .read_us = narrow(d->read_us),
         .wants_read_time = d->wants_read_time,
     };

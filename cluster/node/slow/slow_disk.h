@@ -25,5 +25,9 @@ void slow_disk_tick(struct node *n);
 void slow_disk_count_write(struct node *n, uint64_t took_us, uint64_t bytes); /* of the log */
 /* A report with only the disk's fields. */
 struct msg_node_report slow_disk_figures(const struct node *n);
-/* The time of a small log write on this node or on the fastest majority, whichever is longer. */
-uint64_t slow_disk_sync_ns(const struct group *g);
+/* How much longer than the fastest a commit may take only because of its syncs: on this node or on the fastest
+ * majority, whichever is more. */
+uint64_t slow_disk_jitter_ns(const struct group *g);
+/* Whether the readers on this machine are better served by the leader: this disk has a verdict, while the leader and
+ * the way to it are fast. */
+bool slow_disk_prefers_leader(const struct group *g);

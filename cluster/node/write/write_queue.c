@@ -12,8 +12,7 @@
 #define WINDOW_MOST (UNCOMMITTED_BYTES_MAX / 2)
 /* Saving a small file takes several commits, each of which waits so long. */
 #define DELAY_NS UINT64_C(50000000)
-/* Syncs that vary are no queue, and a smaller window would not shorten them. So the target grows with their time. */
-#define DELAY_SYNCS  4
+/* Syncs that vary are no queue, and a smaller window would not shorten them. So the target grows with them. */
 #define DELAY_MAX_NS UINT64_C(500000000)
 
 struct large_entry {
@@ -75,7 +74,7 @@ static void count_committed(struct group *g)
     raft_get_status(g->raft, &s);
     while ((e = g_queue_peek_head(&q->entries)) != NULL && e->index <= MIN(s.commit, s.persisted)) {
         const uint64_t now = now_ns(g->node);
-        q->window.target_ns = CLAMP(DELAY_SYNCS * slow_disk_sync_ns(g), DELAY_NS, DELAY_MAX_NS);
+        q->window.target_ns = CLAMP(slow_disk_jitter_ns(g), DELAY_NS, DELAY_MAX_NS);
         delay_window_sample(&q->window, e->bytes, e->in_flight, e->proposed_ns, now);
         if (e->is_alone)
             delay_window_raise_floor(&q->window);
