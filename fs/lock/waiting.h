@@ -12,11 +12,10 @@
 /* A listed waiter reads the row so often, because a mount that has died wakes nobody. */
 #define WAITER_POLL_MS 1000
 /* How long an interrupted request keeps its place, during which a free lock may lie idle. A program that has timed out
- * will not come back, so the first time is only enough for the kernel to restart the call. The second applies if the
- * request itself repeats an interrupted one, and allows for a signal handler and a guest's round trip. It is well below
- * a poll, or the mount's other waiters would be struck with it. */
+ * will not come back soon, so the first time is only enough for the kernel to restart the call. The second applies if the
+ * request itself came so soon after an interrupted one, and allows for a signal handler and a guest's round trip. */
 #define WAITER_RESTART_MS 10
-#define WAITER_REPEAT_MS  500
+#define WAITER_REPEAT_MS  100
 
 /* A ticket that no other request of this mount has. */
 uint32_t waiting_take_ticket(struct volume *v);

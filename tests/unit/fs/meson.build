@@ -42,7 +42,7 @@ foreach path : [
   'file/files', 'file/pinned', 'file/small_files', 'file/races',
   'tree/names', 'tree/placement', 'tree/privilege', 'tree/snapdir',
   'prefetch/prefetch', 'prefetch/prefetch_model',
-  'lock/lock_delegation', 'lock/locks', 'lock/range', 'lock/waiters', 'lock/waiting',
+  'lock/lock_delegation', 'lock/locks', 'lock/range', 'lock/waiter_records', 'lock/waiters', 'lock/waiting',
   'orphan/reclaim', 'orphan/refs', 'orphan/unnamed',
   'data/append', 'data/block_lease', 'data/buffer', 'data/content_cache', 'data/contention', 'data/flush_setattr', 'data/holes',
   'data/clone', 'data/outage', 'data/overwrite', 'data/rewrite', 'data/rollback', 'data/rounds',
