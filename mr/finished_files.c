@@ -48,10 +48,16 @@ struct search {
     const struct batch_run *run;
     GHashTable *paths; /* of the listing, and of what was found so far */
     GHashTable *files; /* of the listing, by inode */
-    GHashTable *stems; /* of the listing's paths that were no items so far */
+    GHashTable *stems; /* of the listing's files that were no items so far */
     GArray *found, *unfinished;
     struct errmsg *msg;
 };
+
+static struct glob_file *find_by_inode(const struct search *s, const struct split_record *input)
+{
+    const struct glob_file file = {.ino = input->ino, .snapshot = input->snapshot};
+    return g_hash_table_lookup(s->files, &file);
+}
 
 /* The path without the suffix of a compressed file; g_free. */
 static char *stem_of(struct bytes path)
@@ -64,36 +70,64 @@ static char *stem_of(struct bytes path)
 static bool is_missing(const struct search *s, const struct split_record *input)
 {
     g_autofree char *path = g_strndup((const char *)input->path.p, input->path.n);
-    const struct glob_file file = {.ino = input->ino, .snapshot = input->snapshot};
-    if (g_hash_table_contains(s->paths, path) || g_hash_table_contains(s->files, &file))
+    if (g_hash_table_contains(s->paths, path) || find_by_inode(s, input))
         return false;
     g_autofree char *stem = stem_of(input->path);
     return !g_hash_table_contains(s->stems, stem);
 }
 
-/* Fills `stems`, while `paths` has only the listing. */
-static int find_new_files(struct search *s, const struct state_pair *splits, size_t n_splits)
+static void add_known(const struct search *s, const struct split_record *input, GHashTable *known)
 {
-    g_autoptr(GHashTable) known = g_hash_table_new(NULL, NULL); /* keys of `paths` */
-    for (size_t task = 0; task < n_splits; task++) {
-        struct arena a CLEANUP(arena_finish) = {0};
-        struct split_record *inputs;
-        uint32_t n;
-        const int rc = dec_splits(splits[task].value, &a, &inputs, &n);
-        if (rc < 0)
-            return rc;
-        for (uint32_t i = 0; i < n; i++) {
-            const char *path =
-                arena_printf(&a, "%.*s", (int)inputs[i].path.n, (const char *)inputs[i].path.p);
-            g_hash_table_add(known, g_hash_table_lookup(s->paths, path));
-        }
+    struct glob_file *listed = find_by_inode(s, input);
+    if (listed)
+        g_hash_table_add(known, listed);
+}
+
+/* For a task that an interrupted plan may have given new files: only those that have run were items before. */
+static int add_known_by_journal(const struct search *s, const struct task_record *t,
+                                struct bytes splits, GHashTable *known)
+{
+    g_autoptr(GArray) done = g_array_new(FALSE, FALSE, sizeof(struct finished_file));
+    g_autoptr(GArray) rest = g_array_new(FALSE, FALSE, sizeof(struct unfinished_file));
+    const int rc = classify_files(s->run, t, splits, done, rest);
+    for (guint i = 0; i < done->len; i++)
+        add_known(s, &g_array_index(done, struct finished_file, i).input, known);
+    for (guint i = 0; i < rest->len; i++)
+        if (g_array_index(rest, struct unfinished_file, i).failed)
+            add_known(s, &g_array_index(rest, struct unfinished_file, i).input, known);
+    return rc;
+}
+
+static int add_known_by_splits(const struct search *s, struct bytes splits, GHashTable *known)
+{
+    struct arena a CLEANUP(arena_finish) = {0};
+    struct split_record *inputs;
+    uint32_t n = 0;
+    const int rc = dec_splits(splits, &a, &inputs, &n);
+    for (uint32_t i = 0; i < n && rc == 0; i++)
+        add_known(s, &inputs[i], known);
+    return rc;
+}
+
+/* Fills `stems`. earlier: the finished items that an interrupted plan has saved; or NULL. */
+static int find_new_files(struct search *s, const GArray *listing, const GArray *earlier,
+                          const struct state_task *tasks, const struct state_pair *splits, size_t n)
+{
+    g_autoptr(GHashTable) known = glob_file_set_create();
+    const guint n_earlier = earlier ? earlier->len : 0;
+    int rc = 0;
+    for (guint i = 0; i < n_earlier; i++)
+        add_known(s, &g_array_index(earlier, struct finished_file, i).input, known);
+    for (size_t i = 0; i < n && rc == 0; i++)
+        rc = n_earlier && !tasks[i].rec.winner
+                 ? add_known_by_journal(s, &tasks[i].rec, splits[i].value, known)
+                 : add_known_by_splits(s, splits[i].value, known);
+    for (guint i = 0; i < listing->len; i++) {
+        const struct glob_file *f = &g_array_index(listing, struct glob_file, i);
+        if (!g_hash_table_contains(known, f))
+            g_hash_table_add(s->stems, stem_of(bytes_str(f->path)));
     }
-    GHashTableIter all;
-    g_hash_table_iter_init(&all, s->paths);
-    for (void *path; g_hash_table_iter_next(&all, &path, NULL);)
-        if (!g_hash_table_contains(known, path))
-            g_hash_table_add(s->stems, stem_of(bytes_str(path)));
-    return 0;
+    return rc;
 }
 
 static int add_missing(struct search *s, const GArray *finished)
@@ -180,7 +214,7 @@ int finished_files_deleted(const struct batch_run *r, const GArray *listing, con
     if (rc == 0 && n_tasks != n_splits)
         rc = -ERR_CORRUPT;
     if (rc == 0)
-        rc = find_new_files(&s, splits, n_splits);
+        rc = find_new_files(&s, listing, more, tasks, splits, n_tasks);
     if (rc == 0 && more)
         rc = add_missing(&s, more);
     for (size_t i = 0; i < n_tasks && rc == 0; i++)

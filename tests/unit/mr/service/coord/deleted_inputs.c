@@ -352,6 +352,14 @@ static void kill_later(void *ambush)
         x->done = rig_ctl(x->g, "x", "kill") == 0;
 }
 
+static void compress_file(struct batch *b, unsigned number)
+{
+    g_autofree char *name = g_strdup_printf("0%u", number),
+                    *packed = g_strconcat(name, ".gz", NULL);
+    batch_save(b, packed, "new\n");
+    batch_save(b, name, NULL);
+}
+
 /* Each new file moves all items to later tasks. A kill leaves the records as the loss of the coordinator does. */
 TEST(a_plan_may_be_interrupted_at_any_write)
 {
@@ -362,6 +370,8 @@ TEST(a_plan_may_be_interrupted_at_any_write)
         struct ambush x = {&b.g, writes};
         g_autofree char *name = g_strdup_printf("0%u", 99 - writes);
         batch_save(&b, name, "new\n");
+        if (writes > 1)
+            compress_file(&b, 99 - (writes - 1));
         batch_flag(&b, "hold-101", true);
         kill_later(&x);
         T_OK(rig_ctl(&b.g, "x", "resume"));
