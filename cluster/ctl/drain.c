@@ -111,7 +111,8 @@ static bool others_are_full(const struct survey *s, const struct group_view *g, 
         if (all[i].is.node == node || !replica_votes(&all[i].is) || !other || !other->reply ||
             is_drained(s, other->node))
             continue;
-        if (status_counter(other->reply, "disk_room", UINT64_MAX) > 0)
+        const bool has_no_room = status_counter(other->reply, "disk_room", UINT64_MAX) == 0;
+        if (!status_counter(other->reply, "disk_low", has_no_room))
             return false;
         any = true;
     }

@@ -383,6 +383,7 @@ static uint32_t fill_counters(struct node *n, struct counter *ret, uint32_t max)
         {"checkpoints", c->checkpoints},
         {"disk_total", space_total(n)},
         {"disk_room", space_room(n)},
+        {"disk_low", n->low_space},
         {"certificate_ends", MIN(own_ends, authority_ends)},
         {"own_certificate_ends", own_ends},
         {"authority_ends", authority_ends},

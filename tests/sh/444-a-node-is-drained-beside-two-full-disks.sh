@@ -20,4 +20,4 @@ wait_for 60 n1_leads || fail "a node with a full disk leads"
 ctl --timeout 20 node drain n1 >said 2>&1 || fail "$(cat said)"
 grep -q 'can be stopped' said && ! grep -q 'leads nothing' said || fail "$(cat said)"
 node_end 1
-[ "$(leader)" != 1 ] || fail "n1 has not handed over"
+grep -q 'hand-over .*this node stops' n1.log || fail "n1 has not handed over"
