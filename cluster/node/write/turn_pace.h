@@ -17,7 +17,7 @@
 
 #define TURN_MIN_MS      200
 #define TURN_MAX_MS      800
-#define TURN_REST_MAX_MS 1500  /* for each slow client */
+#define TURN_REST_MAX_MS 1500  /* after two turns of TURN_MIN_MS: times the slow clients */
 #define TURN_MEMORY_MS   15000 /* how long a client's latest turn is remembered after its rest */
 
 struct turn_paces {

@@ -79,6 +79,16 @@ TEST(the_limit_grows_with_the_slow_clients_or_they_would_fill_all_the_time)
     assert_int_equal(rest_ms(FAR + 5, true), 6 * 3 * 300);
 }
 
+TEST(one_stall_among_many_slow_clients_brings_no_longer_rest)
+{
+    begin();
+    turn(NEAR, 1);
+    for (uint64_t client = FAR; client < FAR + 30; client++)
+        turn(client, 10);
+    turn(FAR, 250);
+    assert_int_equal(rest_ms(FAR, true), TURN_REST_MAX_MS);
+}
+
 TEST(a_rest_ends_early_if_nobody_uses_the_row)
 {
     begin();
