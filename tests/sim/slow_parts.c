@@ -273,6 +273,19 @@ static void nothing_changes_if_all_nodes_have(struct sim *s, const struct script
     expect_no_term_for(s, NOTICE);
 }
 
+static void a_network_that_always_loses_packets_is_rarely_tested(struct sim *s,
+                                                                 const struct script *c)
+{
+    set_all(s, &a_lossy_link);
+    for (unsigned id = 1; id <= s->n; id++)
+        trial_of(s)->allowed[id] = LOSSY_LINK;
+    pass(s, SEC(30));
+    trial_of(s)->loss_tests = 0;
+    pass(s, SEC(60));
+    printf(" tests %u;", trial_of(s)->loss_tests);
+    expect(s, trial_of(s)->loss_tests > 0 && trial_of(s)->loss_tests <= 6 * s->n, "a few a minute");
+}
+
 static void nothing_changes_if_a_client_has(struct sim *s, const struct script *c)
 {
     start_load(s, c->defect);
@@ -477,6 +490,7 @@ static const struct script scripts[] = {
     {WITH(nothing_changes_if_all_nodes_have, slow_reads)},
     {WITH(nothing_changes_if_all_nodes_have, a_slow_link)},
     {WITH(nothing_changes_if_all_nodes_have, some_loss)},
+    {PLAY(a_network_that_always_loses_packets_is_rarely_tested)},
     {WITH(nothing_changes_if_a_client_has, a_slow_link)},
     {WITH(nothing_changes_if_a_client_has, a_lossy_link)},
     {PLAY(one_stalled_sync_condemns_no_disk), .at_follower = true},

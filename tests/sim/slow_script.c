@@ -52,6 +52,7 @@ static void on_log(struct sim_node *sn, const char *text)
 {
     struct trial *t = sn->sim->user;
     t->hand_overs += strstr(text, "hand-over gid=") != NULL;
+    t->loss_tests += strstr(text, "loss-test ") != NULL;
     t->has_logged[sn->id] |= strstr(text, "slow part=") != NULL;
 }
 

@@ -29,7 +29,7 @@ struct trial {
     unsigned verdicts[SIM_FIRST + 1]; /* by node; at most a quarter of a second old */
     unsigned ever[SIM_FIRST + 1], allowed[SIM_FIRST + 1];
     bool has_logged[SIM_FIRST + 1]; /* a verdict */
-    unsigned hand_overs;
+    unsigned hand_overs, loss_tests;
     uint64_t moves; /* of replicas, until the script began */
     GString *missed;
 

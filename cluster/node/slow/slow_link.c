@@ -27,6 +27,7 @@
 #define LOST_MIN     3
 #define EXPECTED_MIN UINT64_C(16)
 #define LOSS_TEST_MS 2000U
+#define EMPTY_MAX    3 /* tests in a row that find nothing, after which each is followed by a pause */
 
 /* For witness i: from this node and to it; from witness i + 1 and to it. */
 enum path { OUTWARD, INWARD, BACKWARD, ONWARD, PATHS };
@@ -63,6 +64,9 @@ struct slow_link {
     enum symptom symptom; /* of the rate test */
     uint64_t padded_for;  /* this machine's rate before that test; 0: it has no padding */
     struct findings findings;
+
+    unsigned empty_loss_tests; /* in a row */
+    uint64_t empty_until;      /* tick: after that, a row of them has ended */
 };
 
 /* --- tests ------------------------------------------------------------------------------------ */
@@ -343,6 +347,16 @@ static struct msg_link_sample least_lossy(const struct test *t)
     return best;
 }
 
+/* A line between two sites, or a whole network, may lose packets for ever, and the test's own packets are among them. */
+static void note_empty_loss_test(struct node *n)
+{
+    struct slow_link *s = n->slow_link;
+    s->empty_loss_tests = n->now < s->empty_until ? MIN(s->empty_loss_tests + 1, EMPTY_MAX) : 1;
+    s->empty_until = n->now + TICKS(2 * RETEST_MS);
+    if (s->empty_loss_tests == EMPTY_MAX)
+        s->loss_test.next_at = n->now + TICKS(RETEST_MS);
+}
+
 /* The second test rules out chance by its length, and congestion by loading the witnesses, too. */
 static void judge_loss(struct node *n, struct net_traffic machine)
 {
@@ -354,9 +368,9 @@ static void judge_loss(struct node *n, struct net_traffic machine)
     const uint64_t expected = others.segments * own / 1000;
     node_log(n, LOG_DEBUG, "loss-test own_permille=%" PRIu64 " others=%u/%u", own, others.lost,
              others.segments);
-    if (expected <= SLOW_FACTOR * others.lost)
-        return;
-    if (!t->is_second && certain == 0) {
+    if (expected <= SLOW_FACTOR * others.lost) {
+        note_empty_loss_test(n);
+    } else if (!t->is_second && certain == 0) {
         begin_loss_test(n, LOSS_TEST_MS, machine.sent, true);
     } else if (!t->is_second) {
         begin_loss_test(n, EXPECTED_MIN * 1000 * TICK_MS / own, 0, true);
