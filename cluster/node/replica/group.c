@@ -23,7 +23,6 @@
 #include "cluster/node/replica/upkeep.h"
 #include "cluster/node/replica/store_full.h"
 #include "cluster/node/replica/table.h"
-#include "cluster/node/slow/slow_disk.h"
 #include "cluster/node/write/stage.h"
 
 /* --- start ------------------------------------------------------------------------------------ */
@@ -437,7 +436,7 @@ static bool follows(const struct group *g)
 
 bool group_offers_reads(const struct group *g)
 {
-    return !node_drained(g->node) && !slow_disk_prefers_leader(g);
+    return !node_drained(g->node) && !g->leader_reads_faster;
 }
 
 void group_clock(struct group *g)

@@ -114,6 +114,7 @@ struct group {
     bool leader_seen;     /* since the start */
     uint64_t campaign_at; /* tick; 0: not due yet */
     struct succession succession;
+    bool leader_reads_faster; /* than this node's slow disk (slow/slow_disk.h) */
 
     uint64_t requests, requests_seen; /* since the start; at the last look */
     uint32_t load; /* requests a second, times 1000: an average, the last seconds count most */

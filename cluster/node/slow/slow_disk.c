@@ -204,7 +204,7 @@ static void judge_log(struct node *n)
 /* An entry may wait for the sync before its own, and both may be long ones. */
 static uint64_t jitter_us(uint64_t sync_us, uint64_t deviation_us)
 {
-    return 2 * sync_us + 4 * MIN(deviation_us, sync_us / 2);
+    return sync_us + 6 * MIN(deviation_us, sync_us / 2);
 }
 
 static uint64_t jitter_us_of(const struct node *n, const struct peer *p)
@@ -240,7 +240,7 @@ uint64_t slow_disk_jitter_ns(const struct group *g)
     return 1000 * MAX(jitter_us(d->sync_us, d->sync_deviation_us), others);
 }
 
-bool slow_disk_prefers_leader(const struct group *g)
+static bool leader_reads_faster(const struct group *g)
 {
     struct node *n = g->node;
     if (!(n->slow_parts & SLOW_DISK_PARTS) || (n->slow_parts & SLOW_LINK_PARTS))
@@ -265,15 +265,16 @@ static unsigned disk_patience(const struct group *g)
     return MAX(by_fastest, MIN(by_successor, (unsigned)TICKS(HUNG_MS)));
 }
 
-static void advise_core(struct group *g)
+static void advise_group(struct group *g)
 {
     const bool writes = g->node->log_busy || g->node->log_full;
+    g->leader_reads_faster = leader_reads_faster(g);
     raft_set_successor(g->raft, writes ? fitness_successor(g) : RAFT_NONE);
     if (writes)
         raft_set_disk_patience(g->raft, disk_patience(g));
 }
 
-const struct replica_part slow_disk_part = {.tick = advise_core};
+const struct replica_part slow_disk_part = {.tick = advise_group};
 
 /* --- the node --------------------------------------------------------------------------------- */
 

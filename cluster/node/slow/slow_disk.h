@@ -16,7 +16,8 @@
 
 #include "cluster/node/replica/group.h"
 
-/* Lets a log write count as overdue only if the other voters' disks would do better. */
+/* Lets a log write count as overdue only if the other voters' disks would do better. Sets
+ * group.leader_reads_faster if this disk has a verdict, while the leader and the way to it are fast. */
 extern const struct replica_part slow_disk_part;
 
 void slow_disk_init(struct node *n);
@@ -28,6 +29,3 @@ struct msg_node_report slow_disk_figures(const struct node *n);
 /* How much longer than the fastest a commit may take only because of its syncs: on this node or on the fastest
  * majority, whichever is more. */
 uint64_t slow_disk_jitter_ns(const struct group *g);
-/* Whether the readers on this machine are better served by the leader: this disk has a verdict, while the leader and
- * the way to it are fast. */
-bool slow_disk_prefers_leader(const struct group *g);
