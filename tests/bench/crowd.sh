@@ -36,7 +36,8 @@ measure() {
         python3 "$top/tests/bench/crowd.py" "$workload" "${SECS:-4}" "${PROCESSES:-2}" "$@" >figures &&
             read -r rate share cost <figures || fail "$system: $workload"
         record "$workload, a second" "$rate" more
-        record "$workload, slowest process" "$share" more
+        record "$workload, slowest process" "$share" none
+        sample "$workload, slowest process, a second" "$(quotient "$rate * $share" $((${MOUNTS:-4} * ${PROCESSES:-2})))" more
         [ "$cost" = 0.0 ] || record "$workload, transactions for each" "$cost"
         eval "${AFTER:-}" >&2
     done

@@ -24,8 +24,9 @@ groups=
 need_fuse
 small_files=200
 
-record() { # ROW VALUE [more]; a median would hide rare events, so a ROW that ends with ", all runs" is summed
-    sample "$@"
+# A median would hide rare events, so a ROW that ends with ", all runs" is summed. none: the row is not for compare.sh.
+record() { # ROW VALUE [more|none]
+    [ "${3:-}" = none ] || sample "$@"
     printf '%s\t%s\t%s\n' "$1" "$system" "$2" >>results
     echo "run $run, $system, $1: $2" >&2
 }
