@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Which listed waiters are due, and their stored form (fs/lock/waiters.h). */
-#include <errno.h>
-#include "fs/lock/waiters.h"
-#include "tests/lib/t.h"
+#include "fs/lock/lock_row.h"
+#include "tests/unit/fs/volume_t.h"
 
 static struct lock_waiter waiter(uint32_t id, bool write, uint64_t byte)
 {
