@@ -180,7 +180,7 @@ enum refill_wish {
 #define NODE_REPORT_FIELDS(F, L)                                                                   \
     F(U8, unfit) F(U32, log_us) F(U32, log_bytes) F(U64, log_rate) F(U32, longest_log_us)          \
     F(U32, sync_us) F(U32, read_us) F(U8, wants_read_time) F(U8, link_is_full) F(U16, link_loss)   \
-    F(U32, sync_deviation_us) L(slow_verdict, verdicts, 16)
+    F(U32, log_jitter_us) L(slow_verdict, verdicts, 16)
 /* From LEVEL_10 on (cluster/node/slow/sampler.h). LINK_SAMPLE answers LINK_MEASURE; PADDING is ignored. */
 #define LINK_MEASURE_FIELDS(F, L) F(U32, to) F(U32, ms) F(U32, tick_bytes)
 #define LINK_SAMPLE_FIELDS(F, L)  F(U64, rate) F(U8, was_full) F(U32, segments) F(U32, lost)

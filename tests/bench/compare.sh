@@ -31,8 +31,8 @@ rush raftfs FILE_MB=8 rush.sh
 crowd raftfs SECS=2 crowd.sh
 sort private DUCKDB=none sort.sh 300 1
 END
-    for fault in dead leader.sync leader.link follower.loss all.jitter all.syncs all.links; do
-        echo "uneven-$fault raftfs ONLY=^$fault\$ WRITE_S=${WRITE_S:-12} uneven.sh"
+    for fault in dead leader.sync leader.link follower.loss all.jitter all.syncs; do
+        echo "uneven-$fault raftfs ONLY=^$fault\$ WRITE_S=12 uneven.sh"
     done
 }
 

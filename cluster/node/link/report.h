@@ -8,7 +8,7 @@
  *   log_rate         the bytes that it logs in a second
  *   longest_log_us   the longest of them, or the one under way
  *   sync_us          the mean time of a small log write
- *   sync_deviation_us  how much one differs from that, on average
+ *   log_jitter_us    the mean difference between the times of two consecutive log writes
  *   wants_read_time  its reads are slow, and it asks for read_us
  *   read_us          the time of a read from its disk; 0: not measured
  *   link_is_full     its connection to the receiver is the only one that is so slow (meter.h)

@@ -35,8 +35,9 @@ struct strikes {
 struct slow_disk {
     struct period period;
     uint64_t log_us, log_bytes, log_rate, sync_us, read_us; /* link/report.h */
-    uint64_t sync_deviation_us;                             /* likewise */
-    uint64_t longest_ended_us;                              /* of recent log writes; it fades */
+    uint64_t log_jitter_us;                                 /* likewise */
+    uint64_t last_write_us;
+    uint64_t longest_ended_us; /* of recent log writes; it fades */
     unsigned idle_periods;
     bool wants_read_time;
     uint64_t oldest_read, reads_ended; /* the stores', at the last tick */
@@ -138,11 +139,11 @@ void slow_disk_count_write(struct node *n, uint64_t took_us, uint64_t bytes)
     d->period.log_bytes += bytes;
     d->period.log_writes++;
     d->longest_ended_us = MAX(d->longest_ended_us, took_us);
-    if (bytes >= SMALL_BYTES)
-        return;
-    const uint64_t off_us = MAX(took_us, d->sync_us) - MIN(took_us, d->sync_us);
-    d->sync_deviation_us = (3 * d->sync_deviation_us + off_us) / 4;
-    d->sync_us = (3 * d->sync_us + took_us) / 4;
+    const uint64_t step_us = MAX(took_us, d->last_write_us) - MIN(took_us, d->last_write_us);
+    d->log_jitter_us = (7 * d->log_jitter_us + step_us) / 8;
+    d->last_write_us = took_us;
+    if (bytes < SMALL_BYTES)
+        d->sync_us = (3 * d->sync_us + took_us) / 4;
 }
 
 /* False: the log was idle in this period. */
@@ -201,16 +202,17 @@ static void judge_log(struct node *n)
 
 /* --- groups ----------------------------------------------------------------------------------- */
 
-/* An entry may wait for the sync before its own, and both may be long ones. */
-static uint64_t jitter_us(uint64_t sync_us, uint64_t deviation_us)
+/* An entry may wait for the sync before its own, and both may be long ones. Log writes also vary with their size, which
+ * a queue makes larger, so the time of the small ones sets a limit. */
+static uint64_t sync_delay_us(uint64_t sync_us, uint64_t jitter_us)
 {
-    return sync_us + 6 * MIN(deviation_us, sync_us / 2);
+    return sync_us + MIN(4 * jitter_us, 3 * sync_us);
 }
 
-static uint64_t jitter_us_of(const struct node *n, const struct peer *p)
+static uint64_t sync_delay_us_of(const struct node *n, const struct peer *p)
 {
     const struct msg_node_report *r = &report_latest(p)->m;
-    return jitter_us(r->sync_us, r->sync_deviation_us);
+    return sync_delay_us(r->sync_us, r->log_jitter_us);
 }
 
 static uint64_t longest_us_of(const struct node *n, const struct peer *p)
@@ -233,11 +235,11 @@ static uint64_t among_voters(const struct group *g, unsigned count,
     return count > 0 ? all.values[count - 1] : 0;
 }
 
-uint64_t slow_disk_jitter_ns(const struct group *g)
+uint64_t slow_disk_sync_delay_ns(const struct group *g)
 {
     const struct slow_disk *d = g->node->slow_disk;
-    const uint64_t others = among_voters(g, raft_get_conf(g->raft)->n_voters / 2, jitter_us_of);
-    return 1000 * MAX(jitter_us(d->sync_us, d->sync_deviation_us), others);
+    const uint64_t others = among_voters(g, raft_get_conf(g->raft)->n_voters / 2, sync_delay_us_of);
+    return 1000 * MAX(sync_delay_us(d->sync_us, d->log_jitter_us), others);
 }
 
 static bool leader_reads_faster(const struct group *g)
@@ -307,7 +309,7 @@ struct msg_node_report slow_disk_figures(const struct node *n)
         .log_rate = d->log_rate,
         .longest_log_us = narrow(MAX(d->longest_ended_us, node_log_ticks(n) * TICK_US)),
         .sync_us = narrow(d->sync_us),
-        .sync_deviation_us = narrow(d->sync_deviation_us),
+        .log_jitter_us = narrow(d->log_jitter_us),
         .read_us = narrow(d->read_us),
         .wants_read_time = d->wants_read_time,
     };

@@ -28,4 +28,4 @@ void slow_disk_count_write(struct node *n, uint64_t took_us, uint64_t bytes); /*
 struct msg_node_report slow_disk_figures(const struct node *n);
 /* How much longer than the fastest a commit may take only because of its syncs: on this node or on the fastest
  * majority, whichever is more. */
-uint64_t slow_disk_jitter_ns(const struct group *g);
+uint64_t slow_disk_sync_delay_ns(const struct group *g);

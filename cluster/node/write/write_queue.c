@@ -74,7 +74,7 @@ static void count_committed(struct group *g)
     raft_get_status(g->raft, &s);
     while ((e = g_queue_peek_head(&q->entries)) != NULL && e->index <= MIN(s.commit, s.persisted)) {
         const uint64_t now = now_ns(g->node);
-        q->window.target_ns = CLAMP(slow_disk_jitter_ns(g), DELAY_NS, DELAY_MAX_NS);
+        q->window.target_ns = CLAMP(slow_disk_sync_delay_ns(g), DELAY_NS, DELAY_MAX_NS);
         delay_window_sample(&q->window, e->bytes, e->in_flight, e->proposed_ns, now);
         if (e->is_alone)
             delay_window_raise_floor(&q->window);
