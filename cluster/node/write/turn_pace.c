@@ -77,7 +77,7 @@ static uint64_t rest_after(const struct pace *own, const struct turn_paces *othe
     const uint64_t free_ns = fastest_ns == UINT64_MAX ? 0 : MIN(fastest_ns, charged_ns(own));
     const uint64_t rest_ns = REST_FACTOR * (charged_ns(own) - free_ns);
     /* A few very slow clients would fill all the time if their rests had the usual limit. */
-    const bool is_very_slow = MIN(own->took_ns, own->took_before_ns) >= TURN_MIN_MS * NS_PER_MS;
+    const bool is_very_slow = MIN(own->took_ns, 2 * own->took_before_ns) >= TURN_MIN_MS * NS_PER_MS;
     const uint64_t limit_ns = (is_very_slow ? slow : 1) * TURN_REST_MAX_MS * NS_PER_MS;
     return rest_ns < TICK_NS ? rest_ns : MIN(rest_ns * slow, limit_ns);
 }

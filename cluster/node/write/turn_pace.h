@@ -4,8 +4,8 @@
  *
  * During a turn, all others wait for one client's round trip. So a client that was slower than the fastest, and has
  * delayed another, *rests*: for three times the difference, times the number of slow clients. Together these then occupy
- * the row for about a quarter of the time. A rest ends early if nobody uses the row, since the others may be waiting for
- * the resting client's unlock.
+ * the row for about a quarter of the time, unless TURN_REST_MAX_MS cuts their rests short. A rest ends early if nobody
+ * uses the row, since the others may be waiting for the resting client's unlock.
  *
  * Times are those of a monotonic clock.
  */
@@ -17,7 +17,7 @@
 
 #define TURN_MIN_MS      200
 #define TURN_MAX_MS      800
-#define TURN_REST_MAX_MS 1500  /* after two turns of TURN_MIN_MS: times the slow clients */
+#define TURN_REST_MAX_MS 1500  /* for each slow client if its turns reach TURN_MIN_MS */
 #define TURN_MEMORY_MS   15000 /* how long a client's latest turn is remembered after its rest */
 
 struct turn_paces {

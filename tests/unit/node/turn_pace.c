@@ -74,7 +74,7 @@ TEST(the_limit_grows_with_the_slow_clients_or_they_would_fill_all_the_time)
     for (unsigned round = 0; round < 3; round++)
         for (uint64_t client = FAR; client < FAR + 6; client++) {
             turn(NEAR, 1);
-            turn(client, 301);
+            turn(client, round == 2 ? 301 : 160);
         }
     assert_int_equal(rest_ms(FAR + 5, true), 6 * 3 * 300);
 }
