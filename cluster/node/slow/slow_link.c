@@ -27,7 +27,7 @@
 #define LOST_MIN     3
 #define EXPECTED_MIN UINT64_C(16)
 #define LOSS_TEST_MS 2000U
-#define EMPTY_MAX    3 /* tests in a row that find nothing, after which each is followed by a pause */
+#define EMPTY_MAX    3 /* recent tests that find nothing, after which each is followed by a pause */
 
 /* For witness i: from this node and to it; from witness i + 1 and to it. */
 enum path { OUTWARD, INWARD, BACKWARD, ONWARD, PATHS };
@@ -65,8 +65,8 @@ struct slow_link {
     uint64_t padded_for;  /* this machine's rate before that test; 0: it has no padding */
     struct findings findings;
 
-    unsigned empty_loss_tests; /* in a row */
-    uint64_t empty_until;      /* tick: after that, a row of them has ended */
+    unsigned empty_loss_tests; /* since the last verdict */
+    uint64_t empty_until;      /* tick: after that, they are forgotten */
 };
 
 /* --- tests ------------------------------------------------------------------------------------ */
@@ -348,9 +348,14 @@ static struct msg_link_sample least_lossy(const struct test *t)
 }
 
 /* A line between two sites, or a whole network, may lose packets for ever, and the test's own packets are among them. */
-static void note_empty_loss_test(struct node *n)
+static void note_empty_loss_test(struct node *n, const struct msg_link_sample *others)
 {
     struct slow_link *s = n->slow_link;
+    const struct test *t = &s->loss_test;
+    const uint64_t nearest =
+        MAX(loss_of(&t->samples[OUTWARD][NEAREST]), loss_of(&t->samples[INWARD][NEAREST]));
+    if (nearest >= LOSS_MIN && loss_of(others) < LOSS_MIN)
+        return; /* it proves nothing, but points to this link */
     s->empty_loss_tests = n->now < s->empty_until ? MIN(s->empty_loss_tests + 1, EMPTY_MAX) : 1;
     s->empty_until = n->now + TICKS(2 * RETEST_MS);
     if (s->empty_loss_tests == EMPTY_MAX)
@@ -369,13 +374,14 @@ static void judge_loss(struct node *n, struct net_traffic machine)
     node_log(n, LOG_DEBUG, "loss-test own_permille=%" PRIu64 " others=%u/%u", own, others.lost,
              others.segments);
     if (expected <= SLOW_FACTOR * others.lost) {
-        note_empty_loss_test(n);
+        note_empty_loss_test(n, &others);
     } else if (!t->is_second && certain == 0) {
         begin_loss_test(n, LOSS_TEST_MS, machine.sent, true);
     } else if (!t->is_second) {
         begin_loss_test(n, EXPECTED_MIN * 1000 * TICK_MS / own, 0, true);
     } else if (expected >= EXPECTED_MIN) {
         verdict_give(n, LOSSY_LINK, own, UINT64_C(1000) * others.lost / others.segments);
+        n->slow_link->empty_loss_tests = 0;
         t->next_at = n->now + TICKS(RETEST_MS / 2);
     }
 }
