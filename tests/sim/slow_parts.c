@@ -286,6 +286,22 @@ static void a_network_that_always_loses_packets_is_rarely_tested(struct sim *s,
     expect(s, trial_of(s)->loss_tests > 0 && trial_of(s)->loss_tests <= 6 * s->n, "a few a minute");
 }
 
+/* A busy leader cannot tell loss in the direction of its load from congestion. */
+static void tests_that_point_to_a_lossy_link_do_not_delay_its_verdict(struct sim *s,
+                                                                      const struct script *c)
+{
+    DEFECT(loss_out, .verdict = LOSSY_LINK, .tolerated = SLOW_LINK, .out.loss = LOSS);
+    const unsigned id = victim(s, c);
+    struct bulk_writer *load = start_load(s, &loss_out);
+    set_defect(s, id, &loss_out);
+    pass(s, SEC(12));
+    const uint64_t since = s->now;
+    load->window = 0;
+    set_defect(s, id, &a_lossy_link);
+    PASS_UNTIL(s, SEC(25), trial_of(s)->verdicts[id] & LOSSY_LINK);
+    expect_within(s, "named", s->now - since, SEC(25));
+}
+
 static void nothing_changes_if_a_client_has(struct sim *s, const struct script *c)
 {
     start_load(s, c->defect);
@@ -493,6 +509,7 @@ static const struct script scripts[] = {
     {PLAY(a_network_that_always_loses_packets_is_rarely_tested)},
     {WITH(nothing_changes_if_a_client_has, a_slow_link)},
     {WITH(nothing_changes_if_a_client_has, a_lossy_link)},
+    {PLAY(tests_that_point_to_a_lossy_link_do_not_delay_its_verdict)},
     {PLAY(one_stalled_sync_condemns_no_disk), .at_follower = true},
     {PLAY(a_distant_leader_is_not_slow)},
     {PLAY(a_distant_follower_is_not_slow), .at_follower = true},
