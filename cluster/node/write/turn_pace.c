@@ -63,6 +63,17 @@ static uint64_t charged_ns(const struct pace *p)
     return in_full ? p->took_ns : MIN(p->took_ns, p->took_before_ns);
 }
 
+/* A few very slow clients would fill all the time if their rests had the usual limit. One long turn after a shorter one
+ * may be a round trip that varies, or just a lost packet. */
+static uint64_t rest_limit_ms(const struct pace *p, uint64_t slow)
+{
+    const uint64_t long_ns = TURN_MIN_MS * NS_PER_MS;
+    if (p->took_ns < long_ns || p->took_before_ns < long_ns / 2)
+        return TURN_REST_MAX_MS;
+    const uint64_t ms = slow * TURN_REST_MAX_MS;
+    return p->took_before_ns < long_ns ? MIN(ms, TURN_STALL_REST_MAX_MS) : ms;
+}
+
 /* Only the time beyond that of the fastest counts, or clients that are equally distant would leave the row idle. */
 static uint64_t rest_after(const struct pace *own, const struct turn_paces *others)
 {
@@ -76,10 +87,7 @@ static uint64_t rest_after(const struct pace *own, const struct turn_paces *othe
     }
     const uint64_t free_ns = fastest_ns == UINT64_MAX ? 0 : MIN(fastest_ns, charged_ns(own));
     const uint64_t rest_ns = REST_FACTOR * (charged_ns(own) - free_ns);
-    /* A few very slow clients would fill all the time if their rests had the usual limit. */
-    const bool is_very_slow = MIN(own->took_ns, 2 * own->took_before_ns) >= TURN_MIN_MS * NS_PER_MS;
-    const uint64_t limit_ns = (is_very_slow ? slow : 1) * TURN_REST_MAX_MS * NS_PER_MS;
-    return rest_ns < TICK_NS ? rest_ns : MIN(rest_ns * slow, limit_ns);
+    return rest_ns < TICK_NS ? rest_ns : MIN(rest_ns * slow, rest_limit_ms(own, slow) * NS_PER_MS);
 }
 
 void turn_pace_note(struct turn_paces *all, struct turn_outcome turn, uint64_t now_ns)

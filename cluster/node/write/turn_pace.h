@@ -15,10 +15,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define TURN_MIN_MS      200
-#define TURN_MAX_MS      800
-#define TURN_REST_MAX_MS 1500  /* for each slow client if its turns reach TURN_MIN_MS */
-#define TURN_MEMORY_MS   15000 /* how long a client's latest turn is remembered after its rest */
+#define TURN_MIN_MS            200
+#define TURN_MAX_MS            800
+#define TURN_REST_MAX_MS       1500  /* for each slow client if its turns reach TURN_MIN_MS */
+#define TURN_STALL_REST_MAX_MS 10000 /* in all, if only the latest turn did */
+#define TURN_MEMORY_MS         15000 /* how long a client's latest turn is remembered after its rest */
 
 struct turn_paces {
     GArray *clients;

@@ -89,6 +89,18 @@ TEST(one_stall_among_many_slow_clients_brings_no_longer_rest)
     assert_int_equal(rest_ms(FAR, true), TURN_REST_MAX_MS);
 }
 
+TEST(one_stall_of_a_distant_client_among_many_brings_a_bounded_rest)
+{
+    begin();
+    for (uint64_t client = FAR; client < FAR + 30; client++) {
+        turn(NEAR, 1);
+        turn(client, 10);
+    }
+    turn(FAR, 100);
+    turn(FAR, 250);
+    assert_int_equal(rest_ms(FAR, true), TURN_STALL_REST_MAX_MS);
+}
+
 TEST(a_rest_ends_early_if_nobody_uses_the_row)
 {
     begin();
