@@ -25,6 +25,11 @@ on 1 "raftfsctl init /srv/raftfs $three --ssh --mount /mnt/kv &&
 await_mounts 1 2 3 4
 odd_name='"/mnt/it'\''s \$HOME; a\\b"'
 on 3 "mkdir $odd_name && raftfs -o ro /srv/raftfs/client.conf $odd_name" || fail "mount under an odd name"
+# While a replica moves from n3 to n4, their machine has two of its group's four voters, and a roll refuses to begin.
+is_balanced() {
+    on 1 raftfsctl balance --json | jq -e '.balance | .state == "idle" and all(.disks[]; .shards > 0)' >/dev/null
+}
+wait_for 180 is_balanced || fail "n4 gets no share of the data"
 await_well
 
 roll_ctl=/run/work/first/sbin/raftfsctl
