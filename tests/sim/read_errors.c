@@ -22,6 +22,7 @@ struct script {
     const char *fact;
     enum victims victims;
     void (*play)(struct sim *s, unsigned victims); /* the first so many nodes */
+    bool before_groups;                            /* it begins when only group 0 exists */
 };
 
 static const struct profile three_nodes = {
@@ -142,6 +143,7 @@ static void log_sectors_go_bad(struct sim *s, unsigned victims)
 static const struct script scripts[] = {
     {"errors pass on one node", ONE, errors_pass},
     {"errors pass on all nodes", ALL, errors_pass},
+    {"errors pass while groups are created", ALL, errors_pass, .before_groups = true},
     {"one store never opens", ONE, stores_never_open},
     {"all stores but one do not open", ALL_BUT_ONE, stores_never_open},
     {"one log has bad sectors", ONE, log_sectors_go_bad},
@@ -164,7 +166,7 @@ static void run(const struct script *script, uint64_t seed)
     g_autofree char *replay =
         g_strdup_printf("RAFTFS_SEED=%" G_GUINT64_FORMAT " tests/sim/read_errors", seed);
     struct profile profile = three_nodes;
-    profile.groups = seed % 2 * 2;
+    profile.groups = script->before_groups ? 2 : seed % 2 * 2;
     struct sim *s = sim_create(&(struct sim_options){.seed = seed,
                                                      .verbose = log && strcmp(log, "0") != 0,
                                                      .profile = &profile,
@@ -172,8 +174,12 @@ static void run(const struct script *script, uint64_t seed)
     s->options.profile = NULL; /* or the arranger would leave the groups to us */
     arranger_init(s);
     fault_heal(s); /* no faults but ours */
-    sim_step(s, SEC(5));
-    pass(s, SEC(15));
+    if (script->before_groups) {
+        await_sound(s);
+    } else {
+        sim_step(s, SEC(5));
+        pass(s, SEC(15));
+    }
     s->tables_gid = (uint32_t)rng_below(&s->rng, profile.groups + 1);
     trace_line(s, "SCRIPT %s", script->fact);
     script->play(s, script->victims == ONE ? 1 : script->victims == ALL ? s->n : s->n - 1);
