@@ -10,6 +10,7 @@ struct new_store {
     /* These belong to the job until it is done. */
     struct store *store;
     struct kv *kv;
+    bool had_no_store;
     int err;
     struct errmsg msg;
 };
@@ -17,6 +18,7 @@ struct new_store {
 static void new_store_work(struct store_job *j)
 {
     struct new_store *s = container_of(j, struct new_store, job);
+    s->had_no_store = group_has_no_store(s->node, s->dir);
     s->err = group_open_store(s->node, s->gid, s->dir, &s->store, &s->kv, &s->msg);
 }
 
@@ -69,6 +71,7 @@ int new_store_take(struct new_store *s, struct group_origin *ret, struct errmsg 
         .store = TAKE(s->store),
         .kv = TAKE(s->kv),
         .unopened = s->err < 0 ? s->msg.text : NULL,
+        .had_no_store = s->had_no_store,
     };
     return 0;
 }

@@ -140,7 +140,12 @@ int replicas_open(struct node *n, struct wal_recovery *rec, struct errmsg *msg)
     const struct kv_group *rows = kv_groups(node_group(n, 0)->kv, &count, &index);
     n->placed = rows_index(node_group(n, 0));
     for (unsigned i = 0; i < count; i++) {
-        int err = is_missing(n, &rows[i], rec) ? replica_make(n, &rows[i], rec, NULL, msg) : 0;
+        if (!is_missing(n, &rows[i], rec))
+            continue;
+        const struct group_origin origin = {
+            .had_no_store = group_has_no_store(n, dir_of(n, rows[i].gid)),
+        };
+        int err = replica_make(n, &rows[i], rec, &origin, msg);
         if (err < 0)
             return err;
     }

@@ -281,7 +281,7 @@ static const char *doubt(const struct group *g, const struct wal_group *w)
         return "it has been in contact with other members, but its log is gone";
     if (!w && g->applied > 0)
         return "there is applied state, but no log of it";
-    if (!w && g->store_unopened)
+    if (!w && g->store_unopened && !g->had_no_store)
         return "there is a state store, but no log of it";
     return NULL;
 }

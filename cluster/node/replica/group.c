@@ -24,8 +24,16 @@
 #include "cluster/node/replica/store_full.h"
 #include "cluster/node/replica/table.h"
 #include "cluster/node/write/stage.h"
+#include "cluster/store/state/files.h"
 
 /* --- start ------------------------------------------------------------------------------------ */
+
+bool group_has_no_store(const struct node *n, const char *dir)
+{
+    struct store_files *fs = n->env.stores->files;
+    g_autoptr(GArray) files = NULL;
+    return fs->list(fs, dir, &files) == -ERR_NOT_FOUND;
+}
 
 int group_open_store(const struct node *n, uint32_t gid, const char *dir, struct store **ret_store,
                      struct kv **ret_kv, struct errmsg *msg)
@@ -61,6 +69,7 @@ static int open_state(struct group *g, const struct group_origin *origin, struct
 {
     struct store *store = origin->store;
     struct kv *kv = origin->kv;
+    g->had_no_store = origin->had_no_store;
     if (origin->unopened)
         return damage_unopened(g, origin->unopened, msg);
     int err = store ? 0 : group_open_store(g->node, g->gid, g->dir, &store, &kv, msg);

@@ -133,6 +133,7 @@ struct group {
     raft_index refused; /* the last entry that the store had no room for; 0: none */
 
     bool store_unopened; /* its files are in place, but did not open; `store` is NULL (damage.h) */
+    bool had_no_store;   /* see struct group_origin */
     enum replica_phase phase;
     enum store_condition condition;
     raft_index log_start;    /* of a halted one: its log on disk must hold all after this entry */
@@ -216,7 +217,11 @@ struct group_origin {
     struct kv *kv;
     bool damaged;
     const char *unopened; /* why the store did not open just now; or NULL */
+    bool had_no_store;    /* before the attempt to open it, so its files hold no applied entry */
 };
+
+/* True only if it is certain that `dir` does not exist. */
+bool group_has_no_store(const struct node *n, const char *dir);
 
 /* w NULL: the log does not know the group (a new node). origin NULL: it opens the store itself.
  * Queues what must be logged at once. */
