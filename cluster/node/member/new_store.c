@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/member/new_store.h"
 
+#include "cluster/store/state/dir.h"
+
 struct new_store {
     struct store_job job;
     const struct node *node;
@@ -18,7 +20,7 @@ struct new_store {
 static void new_store_work(struct store_job *j)
 {
     struct new_store *s = container_of(j, struct new_store, job);
-    s->had_no_store = group_has_no_store(s->node, s->dir);
+    s->had_no_store = dir_is_absent(s->node->env.stores->files, s->dir);
     s->err = group_open_store(s->node, s->gid, s->dir, &s->store, &s->kv, &s->msg);
 }
 

@@ -9,6 +9,7 @@
 #include "cluster/node/member/new_store.h"
 #include "cluster/node/replica/space.h"
 #include "cluster/node/replica/table.h"
+#include "cluster/store/state/dir.h"
 
 /* A node that is silent for so long is not just starting again. */
 #define LOST_MS 30000
@@ -143,7 +144,7 @@ int replicas_open(struct node *n, struct wal_recovery *rec, struct errmsg *msg)
         if (!is_missing(n, &rows[i], rec))
             continue;
         const struct group_origin origin = {
-            .had_no_store = group_has_no_store(n, dir_of(n, rows[i].gid)),
+            .had_no_store = dir_is_absent(n->env.stores->files, dir_of(n, rows[i].gid)),
         };
         int err = replica_make(n, &rows[i], rec, &origin, msg);
         if (err < 0)

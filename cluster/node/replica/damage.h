@@ -9,7 +9,8 @@
  *   the store cannot be opened
  *       -> it stays in its place, for the error may pass. The replica halts without a state, and
  *          tries the store again until it is replaced (refill.h). If the log does not know it, it is
- *          suspect, too, unless the store was only being created: new suspects could elect nobody
+ *          suspect, too, unless a data group's store was only being created: if most members of a
+ *          new group were suspects, it could never elect a leader
  *   the store does not reach the start of the log
  *       -> the replica has forgotten no promise, so it keeps log and vote, and a suspect's mark if
  *          it has one. But it does not know the members, so it halts until it is refilled (refill.h)

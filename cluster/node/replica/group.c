@@ -24,16 +24,8 @@
 #include "cluster/node/replica/store_full.h"
 #include "cluster/node/replica/table.h"
 #include "cluster/node/write/stage.h"
-#include "cluster/store/state/files.h"
 
 /* --- start ------------------------------------------------------------------------------------ */
-
-bool group_has_no_store(const struct node *n, const char *dir)
-{
-    struct store_files *fs = n->env.stores->files;
-    g_autoptr(GArray) files = NULL;
-    return fs->list(fs, dir, &files) == -ERR_NOT_FOUND;
-}
 
 int group_open_store(const struct node *n, uint32_t gid, const char *dir, struct store **ret_store,
                      struct kv **ret_kv, struct errmsg *msg)

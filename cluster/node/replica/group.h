@@ -220,9 +220,6 @@ struct group_origin {
     bool had_no_store;    /* before the attempt to open it, so its files hold no applied entry */
 };
 
-/* True only if it is certain that `dir` does not exist. */
-bool group_has_no_store(const struct node *n, const char *dir);
-
 /* w NULL: the log does not know the group (a new node). origin NULL: it opens the store itself.
  * Queues what must be logged at once. */
 NODISCARD int group_open(struct node *n, uint32_t gid, const struct wal_group *w,

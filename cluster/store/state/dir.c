@@ -10,6 +10,7 @@
 #include <unistd.h>
 #include "cluster/base/durable.h"
 #include "cluster/base/lack.h"
+#include "cluster/store/state/files.h"
 
 /* Paths of a directory's neighbours. */
 #define DIR_GONE ".gone"
@@ -97,6 +98,18 @@ int dir_heal(const char *dir)
     g_free(old);
     g_free(gone);
     return err;
+}
+
+static bool is_not_found(struct store_files *fs, const char *dir)
+{
+    g_autoptr(GArray) files = NULL;
+    return fs->list(fs, dir, &files) == -ERR_NOT_FOUND;
+}
+
+bool dir_is_absent(struct store_files *fs, const char *dir)
+{
+    g_autofree char *old = g_strconcat(dir, DIR_OLD, NULL);
+    return is_not_found(fs, dir) && is_not_found(fs, old);
 }
 
 /* Where the file system cannot exchange two names: a crash between the renames leaves no `to`, and

@@ -11,11 +11,15 @@
 #include "cluster/base/bytes.h"
 #include "cluster/base/err.h"
 
+struct store_files;
+
 /* The names of the files that a store must be able to read. */
 #define STORE_FILES_PATTERN "^(FORMAT|CURRENT|MANIFEST-[0-9]+)$|[.](sst|blob|pages)$"
 
 NODISCARD int dir_make(const char *dir); /* with its name; an existing one is fine */
 NODISCARD int dir_heal(const char *dir);
+/* True only if it is certain that there is no such directory, and none that dir_heal would bring back. */
+bool dir_is_absent(struct store_files *fs, const char *dir);
 NODISCARD int dir_remove(const char *dir); /* with all in it; absent is fine */
 /* `from` gets the name `to`; what had it, if anything, gets the name `from`. */
 NODISCARD int dir_replace(const char *from, const char *to);

@@ -10,6 +10,8 @@
 #include <unistd.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/codec.h"
+#include "cluster/store/state/dir.h"
+#include "cluster/store/state/files.h"
 #include "cluster/store/state/image.h"
 #include "tests/unit/store/state/disk_store.h"
 
@@ -407,6 +409,16 @@ TEST(a_replacement_interrupted_between_two_renames_is_healed)
     s = open_store(dir);
     assert_int_equal(number_in(s), 7);
     s->ops->close(s);
+}
+
+TEST(a_directory_is_not_absent_between_the_two_renames_of_a_replacement)
+{
+    const char *parent = t_tmpdir(), *dir = t_path(parent, "store");
+    assert_true(dir_is_absent(store_files_posix(), dir));
+    T_OK(dir_make(dir));
+    assert_false(dir_is_absent(store_files_posix(), dir));
+    assert_int_equal(rename(dir, t_path(parent, "store.old")), 0);
+    assert_false(dir_is_absent(store_files_posix(), dir));
 }
 
 /* Its file was cut off by a repair of the file system, say. */
