@@ -594,6 +594,7 @@ int main(int argc, char **argv)
         T(a_damaged_table_is_reported_as_corrupt),
         T(the_checksum_of_blobs_is_ours_and_the_same),
         T(a_replacement_interrupted_between_two_renames_is_healed),
+        T(a_directory_is_not_absent_between_the_two_renames_of_a_replacement),
         T(an_interrupted_image_without_its_head_begins_anew),
         T(memory_stays_bounded_under_a_heavy_load),
         T(a_store_that_grows_writes_its_blobs_once),
