@@ -71,6 +71,16 @@ echo line >>mnt/log
 resume script
 ! echo resume 2>/dev/null >mnt/jobs/script/ctl && grep -q 'mode: keep' mnt/jobs/last-error || fail "no advice for new input"
 
+say "a resume that adds skip-bad counts the items of tasks that had finished"
+mkdir mnt/pair && echo 1 >mnt/pair/a && echo x >mnt/pair/b
+printf '%s\n' 'input: /pair' 'each: file' 'tries: 1' \
+    "map: grep -v x \$1 || { until [ -e $T/go ]; do sleep 0.1; done; false; } # this is no wait" >pair.job
+cp pair.job mnt/jobs
+wait_for 60 grep -q '^maps  *2 done 1 ' mnt/jobs/pair/status || fail "$(cat mnt/jobs/pair/status mnt/jobs/pair/error)"
+touch go && grep -q ^failed mnt/jobs/pair/wait || fail "it has not failed"
+echo 'resume skip-bad: 1' >mnt/jobs/pair/ctl && grep -q ^done mnt/jobs/pair/wait || fail "$(cat mnt/jobs/pair/error)"
+same "$(cat mnt/jobs/pair/out/part-*)" 1 "the result"
+
 say "the error counts the runs of an item, and its command can be pasted"
 mkdir mnt/parts && echo a >mnt/parts/part-00000 && touch bad-part
 printf '%s\n' 'input: /parts' 'each: file' "map: [ ! -e $T/bad-part ] && tee \$2 <\$1" >part.job
