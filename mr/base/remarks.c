@@ -84,9 +84,19 @@ void remarks_clear_doubt(struct remarks *r, const char *topic)
     remarks_add(r, REMARK_CLEARED, topic, "%s", "");
 }
 
+/* Each such item says whether it had output, also in tasks of earlier releases. */
+static bool has_successful_item(const struct remarks *r)
+{
+    const struct bytes topic = bytes_str(TOPIC_ALL_SILENT);
+    return has(r, REMARK_CLEARED, topic) || has(r, REMARK_WARNING, topic);
+}
+
 bool remarks_stands(const struct remarks *r, unsigned i)
 {
     const struct remark x = remark_at(r, i);
+    /* Tasks that had finished before a resume added skip-bad have not cleared this topic. */
+    if (bytes_eq(x.topic, bytes_str(TOPIC_ALL_SKIPPED)) && has_successful_item(r))
+        return false;
     return (x.kind < REMARK_DOUBT && !is_stage_warning(&x)) || !has(r, REMARK_CLEARED, x.topic);
 }
 
