@@ -327,19 +327,22 @@ TEST(a_full_disk_loses_nothing_and_passes)
     }
 }
 
-/* Flips a bit of the entry's pages, or removes their file if all its entries are flushed. */
+/* Flips a bit of the entry's pages, or removes their file if all its entries are flushed. A group's
+ * newest file stays, because the last batch may name pages of it that the crash has lost. */
 static void spoil_pages(struct run *r, const GArray *all, const struct logged_entry *e)
 {
     g_autofree char *path = side_path(DIR, e->place.file, false);
     const GByteArray *file = fake_disk_bytes(&r->disk, path);
     if (!file)
         return;
-    uint64_t flushed_pages = 0;
+    uint64_t flushed_pages = 0, newest_file = 0;
     for (guint i = 0; i < all->len; i++) {
         const struct logged_entry *each = &g_array_index(all, struct logged_entry, i);
         flushed_pages += each->flushed && each->place.file == e->place.file ? each->place.pages : 0;
+        if (each->gid == e->gid && each->place.file != 0)
+            newest_file = each->place.file;
     }
-    if (flushed_pages == file->len / WAL_PAGE)
+    if (flushed_pages == file->len / WAL_PAGE && e->place.file != newest_file)
         fake_disk_remove(&r->disk, path);
     else
         fake_disk_flip(&r->disk, path,
