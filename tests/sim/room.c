@@ -3,9 +3,18 @@
 #include <stdio.h>
 #include "cluster/node/replica/group.h"
 #include "cluster/node/replica/table.h"
+#include "cluster/node/replica/transfer_room.h"
 #include "tests/sim/sim.h"
 
 #define CRAMPED_FOR SEC(15)
+
+bool room_is_awaited(const struct sim *s)
+{
+    for (unsigned i = 0; i < s->n; i++)
+        if (s->nodes[i].node && transfer_room_needed(s->nodes[i].node) > 0)
+            return true;
+    return false;
+}
 
 bool room_is_cramped(const struct sim_node *sn)
 {

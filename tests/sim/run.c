@@ -127,12 +127,15 @@ static void wait_idle(struct sim *s, const char *what)
 void sim_settle(struct sim *s)
 {
     sim_step(s, s->upgrades_until);
-    uint64_t deadline = s->now + SETTLE_WITHIN;
+    const uint64_t began = s->now;
+    uint64_t deadline = began + SETTLE_WITHIN;
     while (!check_replicas_settled(s)) {
+        if (room_is_awaited(s))
+            deadline = MIN(s->now, began + ROOM_RETRY_AFTER) + SETTLE_WITHIN;
         if (s->now >= deadline)
             check_say_unsettled(s);
         CHECK(s, s->now < deadline, "the replicas have not become equal in %.0f s of peace",
-              (double)SETTLE_WITHIN / 1e9);
+              (double)(deadline - began) / 1e9);
         sim_step(s, s->now + MS(100));
     }
     check_replicas_equal(s);
