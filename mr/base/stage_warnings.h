@@ -4,6 +4,8 @@
  *
  * Like a doubt, such a warning stands only if no map clears its topic. Only TOPIC_ALL_SKIPPED
  * fails the stage. It is sent as a warning, because earlier releases have stored it as one.
+ * It also lapses if any map mentions TOPIC_ALL_SILENT, as each successful item does: a task that ran
+ * without skip-bad has not cleared it.
  */
 #pragma once
 

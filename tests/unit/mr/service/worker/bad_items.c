@@ -112,6 +112,16 @@ TEST(each_line_of_a_deleted_list_counts)
     rig_end(&b.g);
 }
 
+TEST(a_job_whose_only_list_is_deleted_fails_instead_of_giving_an_empty_result)
+{
+    struct batch b;
+    batch_begin(&b, 1);
+    batch_files(&b, 1);
+    run_without(&b, "100", "each: line\nskip-bad: 99\n", "failed");
+    assert_true(batch_says(&b, "error", "every item failed"));
+    rig_end(&b.g);
+}
+
 TEST(a_deleted_list_fails_the_job_if_its_lines_are_too_many_or_unknown)
 {
     g_autoptr(GString) list = batch_numbers(100);
