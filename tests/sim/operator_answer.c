@@ -169,13 +169,22 @@ static bool is_final(struct sim *s, const struct task *t, unsigned status)
     }
 }
 
+static bool detail_has(const struct msg_status *m, const char *text)
+{
+    return memmem(m->detail.p, m->detail.n, text, strlen(text));
+}
+
+/* A node whose disk or link was found slow would hand the leadership back. */
+static bool refuses_slow_leader(const struct task *t, const struct msg_status *m)
+{
+    return t->kind == TASK_MOVE && m->status == ERR_DENIED && detail_has(m, "slow disk or link");
+}
+
 /* The feature level rises only while all members are up, so a cluster that grows without a pause can
  * have as many learners as its level allows. */
 static bool awaits_level(const struct task *t, const struct msg_status *m)
 {
-    static const char reason[] = "need feature level";
-    return t->kind == TASK_ADD && m->status == ERR_TOO_BIG &&
-           memmem(m->detail.p, m->detail.n, reason, strlen(reason));
+    return t->kind == TASK_ADD && m->status == ERR_TOO_BIG && detail_has(m, "need feature level");
 }
 
 static void check_claim(struct sim *s, const struct task *t)
@@ -288,7 +297,7 @@ static void on_status(struct sim_operator *o, struct task *t, const struct msg_s
     }
     c->changes_refused += t->kind <= TASK_REMOVE && t->kind != TASK_DRAIN;
     c->transfers_failed += t->kind == TASK_MOVE && m->status == ERR_TIMEOUT;
-    if (is_final(s, t, m->status)) {
+    if (is_final(s, t, m->status) || refuses_slow_leader(t, m)) {
         operator_done(o);
         return;
     }
