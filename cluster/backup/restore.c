@@ -121,7 +121,7 @@ static int read_note(struct restore *r, struct note *ret, struct errmsg *msg)
 {
     struct txn CLEANUP(txn_finish) t = {0};
     txn_get(&t, restoring_key());
-    txn_keys(&t, bytes_of("\0\0", 2), bytes_of("\0\1", 2), 1, client_level(r->c));
+    txn_keys(&t, bytes_of("\0\0", 2), bytes_of("\0\1", 2), 1);
     int err = run(r, &t, msg);
     if (err < 0)
         return err;
@@ -181,7 +181,7 @@ static int find_keys(struct restore *r, bool *ret, struct errmsg *msg)
         uint8_t lo[2], hi[2];
         put_be16(lo, (uint16_t)i);
         put_be16(hi, (uint16_t)(i + 1));
-        txn_keys(&t, bytes_of(lo, 2), bytes_of(hi, 2), 1, client_level(r->c));
+        txn_keys(&t, bytes_of(lo, 2), bytes_of(hi, 2), 1);
         int err = run(r, &t, msg);
         if (err < 0)
             return err;

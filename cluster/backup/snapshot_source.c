@@ -112,7 +112,7 @@ static int find_first(struct reading *r, struct bytes lo, struct bytes hi, struc
     int err = run(r->client, r->snapshot, &t, r->msg);
     if (err == -ERR_CORRUPT) {
         txn_reset(&t);
-        txn_keys(&t, lo, hi, 1, client_level(r->client));
+        txn_keys(&t, lo, hi, 1);
         err = txn_run(r->client, &t, SNAPSHOT_SOURCE_WAIT_S * 1000, NULL);
     }
     if (err < 0 || t.reply.reads[0].n_pairs == 0)

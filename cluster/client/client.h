@@ -186,8 +186,8 @@ unsigned txn_get(struct txn *t, struct bytes key);
 unsigned txn_get_part(struct txn *t, struct bytes key, uint64_t off, uint64_t len);
 unsigned txn_scan(struct txn *t, struct bytes lo, struct bytes hi, uint64_t limit, bool keys_only);
 /* Keys alone, not even their versions. The cost goes by the number of keys, not by the size of
- * their values. level: the client's; at level 1 this is txn_scan with keys_only. */
-unsigned txn_keys(struct txn *t, struct bytes lo, struct bytes hi, uint64_t limit, unsigned level);
+ * their values. */
+unsigned txn_keys(struct txn *t, struct bytes lo, struct bytes hi, uint64_t limit);
 void txn_put(struct txn *t, struct bytes key, struct bytes value);
 void txn_delete(struct txn *t, struct bytes key);
 unsigned txn_delete_range(struct txn *t, struct bytes lo, struct bytes hi, uint64_t limit);

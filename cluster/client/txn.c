@@ -2,7 +2,6 @@
 /* txn.c - building a transaction: arrays that grow in its arena. Pure. */
 #include "cluster/client/client.h"
 
-#include "cluster/base/level.h"
 #include "cluster/base/proto/delegation.h"
 
 /* The next free element of one of the three lists; the old array stays in the arena until reset. */
@@ -116,12 +115,10 @@ unsigned txn_scan(struct txn *t, struct bytes lo, struct bytes hi, uint64_t limi
         t, (struct kv_read){.op = KV_SCAN, .key = lo, .hi = hi, .off = keys_only, .len = limit});
 }
 
-unsigned txn_keys(struct txn *t, struct bytes lo, struct bytes hi, uint64_t limit, unsigned level)
+unsigned txn_keys(struct txn *t, struct bytes lo, struct bytes hi, uint64_t limit)
 {
-    uint64_t what = level >= LEVEL_2 ? KV_SCAN_KEYS : KV_SCAN_VERSIONS;
-
     return add_read(
-        t, (struct kv_read){.op = KV_SCAN, .key = lo, .hi = hi, .off = what, .len = limit});
+        t, (struct kv_read){.op = KV_SCAN, .key = lo, .hi = hi, .off = KV_SCAN_KEYS, .len = limit});
 }
 
 void txn_put(struct txn *t, struct bytes key, struct bytes value)

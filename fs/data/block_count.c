@@ -51,7 +51,7 @@ void block_count_put(struct block_count *y, struct txn *t, struct content c, con
         /* A scan, because even a get of the size may make the node read the block. */
         struct key lo, hi;
         range_blocks(schema_block_shard(c, block, y->v->shards), c.id, block, block + 1, &lo, &hi);
-        txn_keys(t, key_view(&lo), key_view(&hi), 1, client_level(y->v->client));
+        txn_keys(t, key_view(&lo), key_view(&hi), 1);
     }
 }
 

@@ -330,7 +330,7 @@ int scan_blocks(struct volume *v, fs_ino content_id, const struct block_range *r
     if (versions)
         txn_scan(&s.request, key_view(&lo), key_view(&hi), most, true);
     else
-        txn_keys(&s.request, key_view(&lo), key_view(&hi), most, client_level(v->client));
+        txn_keys(&s.request, key_view(&lo), key_view(&hi), most);
     const struct kv_result *res = scanner_next_page(&s);
     if (!res)
         return s.err;
@@ -386,7 +386,7 @@ int survey_ranges(struct volume *v, fs_ino content_id, const GArray *ranges, uns
         if (rc)
             break;
         range_blocks(r->shard, content_id, r->from, r->to, &lo, &hi);
-        txn_keys(&piece->t, key_view(&lo), key_view(&hi), most, client_level(v->client));
+        txn_keys(&piece->t, key_view(&lo), key_view(&hi), most);
         rc = pipeline_start(&q, piece);
     }
     while (rc == 0 && q.count)

@@ -156,7 +156,7 @@ static void read_xattrs(struct volume *v, const struct item *item, struct txn *t
 {
     struct key lo, hi;
     range_xattrs(item->ino, &lo, &hi);
-    txn_keys(t, key_view(&lo), key_view(&hi), 1, client_level(v->client));
+    txn_keys(t, key_view(&lo), key_view(&hi), 1);
 }
 
 static void store_xattrs(struct volume *v, const struct item *item, const struct kv_result *scan,

@@ -66,7 +66,7 @@ static int step_once(const struct walk *w, struct level *l, struct entry *entrie
         struct key lo, hi;
         range_xattrs(entries[i].ino, &lo, &hi);
         txn_get_part(&look, KEY(key_inode(entries[i].ino)), 0, INODE_SIZE);
-        txn_keys(&look, key_view(&lo), key_view(&hi), 1, LEVEL_6);
+        txn_keys(&look, key_view(&lo), key_view(&hi), 1);
     }
     int rc = volume_run_reads(w->v, &look);
     if (rc)

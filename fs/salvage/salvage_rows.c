@@ -104,7 +104,7 @@ static void scan_shard(struct rows *r, unsigned shard, uint8_t tag, bool with_va
     if (with_values)
         txn_scan(&s.request, from, to, SCAN_ENTRIES_MAX, false);
     else
-        txn_keys(&s.request, from, to, SCAN_ENTRIES_MAX, client_level(r->o->client));
+        txn_keys(&s.request, from, to, SCAN_ENTRIES_MAX);
     for (const struct kv_pair *p; (p = scanner_next(&s));)
         fn(ctx, p->key, p->value);
     r->err = r->err ? r->err : s.err;

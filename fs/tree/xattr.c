@@ -217,7 +217,7 @@ static int list_names(struct volume *v, fs_ino ino, GString *ret)
     struct key lo, hi;
     range_xattrs(ino, &lo, &hi);
     struct scanner s CLEANUP(scanner_finish) = volume_scanner(v);
-    txn_keys(&s.request, key_view(&lo), key_view(&hi), SCAN_ENTRIES_MAX, client_level(v->client));
+    txn_keys(&s.request, key_view(&lo), key_view(&hi), SCAN_ENTRIES_MAX);
     s.request.leased = true;
     for (const struct kv_pair *p; (p = scanner_next(&s));) {
         if (p->key.n <= KEY_XATTR_NAME || p->key.n >= sizeof(lo.p))

@@ -5,8 +5,6 @@
  */
 #include "fs/writeback/writeback_impl.h"
 
-#include "cluster/base/level.h"
-
 struct source {
     struct writeback *wb;
     uint64_t now_ns;
@@ -264,7 +262,7 @@ static int fetch_name(struct fetch *f, struct bytes key)
 /* Returns 1 if the range has a key, 0 if it is empty, or a negative error. */
 static int fetch_range(struct fetch *f, struct bytes lo, struct bytes hi)
 {
-    txn_keys(&f->t, lo, hi, 1, LEVEL_6);
+    txn_keys(&f->t, lo, hi, 1);
     int rc = fetch_run(f);
     return rc ? rc : f->t.reply.reads[0].n_pairs > 0;
 }

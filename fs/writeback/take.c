@@ -2,7 +2,6 @@
 /* Takes or extends the delegation of one shard, on a worker's thread. */
 #include "fs/writeback/writeback_impl.h"
 
-#include "cluster/base/level.h"
 #include "cluster/base/proto/delegation.h"
 
 #define TAGS       "IECX"
@@ -88,7 +87,7 @@ static void build(struct writeback *wb, const struct write_delegation *d, struct
         if (!w->is_dir || take->t.m.n_reads == TXN_READS_MAX)
             continue;
         range_xattrs(w->ino, &lo, &hi);
-        take->dirs[txn_keys(&take->t, key_view(&lo), key_view(&hi), 1, LEVEL_6)] = w->ino;
+        take->dirs[txn_keys(&take->t, key_view(&lo), key_view(&hi), 1)] = w->ino;
     }
     if (d->epoch == 0) {
         /* A claim must not be empty. No inode ever gets the last id of a range. */
