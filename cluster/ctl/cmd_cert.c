@@ -467,7 +467,7 @@ int cmd_cert(struct ctl *ctl, const struct ctl_command *self, int argc, char **a
          "add: allow no changes; mounts are read-only", NULL},
         {"subtree", 0, 0, G_OPTION_ARG_FILENAME, &l.directory,
          "add: allow only this directory, as a path within raftfs, e.g. /home/ann", "DIR"},
-        {"uid", 0, 0, G_OPTION_ARG_STRING, &l.user,
+        {"uid", 0, 0, G_OPTION_ARG_FILENAME, &l.user,
          "add: perform every operation as this user and group", "UID[:GID]"},
         {"privileged", 0, 0, G_OPTION_ARG_NONE, &l.privileged,
          "add: let the guest create setuid programs, devices and file capabilities", NULL},

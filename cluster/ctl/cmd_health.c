@@ -120,7 +120,7 @@ int cmd_health(struct ctl *ctl, const struct ctl_command *self, int argc, char *
     gboolean as_json = FALSE;
     const GOptionEntry entries[] = {
         {"json", 'j', 0, G_OPTION_ARG_NONE, &as_json, "Print one JSON object", NULL},
-        {"wait", 'w', G_OPTION_FLAG_OPTIONAL_ARG, G_OPTION_ARG_CALLBACK,
+        {"wait", 'w', G_OPTION_FLAG_OPTIONAL_ARG | G_OPTION_FLAG_FILENAME, G_OPTION_ARG_CALLBACK,
          __extension__(void *) parse_wait, "Wait until redundancy is restored (default limit: 10m)",
          "LIMIT"},
         {NULL},

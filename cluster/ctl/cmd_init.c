@@ -273,7 +273,7 @@ int cmd_init(struct ctl *ctl, const struct ctl_command *self, int argc, char **a
 {
     struct init_options o = {.shards = SHARDS_DEFAULT, .groups = -1};
     const GOptionEntry entries[] = {
-        {"node", 'n', 0, G_OPTION_ARG_STRING_ARRAY, &o.nodes,
+        {"node", 'n', 0, G_OPTION_ARG_FILENAME_ARRAY, &o.nodes,
          "A node and its address; with directories, a node for each disk",
          "nID=HOST:PORT[,DIR...]"},
         DEPLOY_OPTION_ENTRIES(&o.deploy,
@@ -282,7 +282,7 @@ int cmd_init(struct ctl *ctl, const struct ctl_command *self, int argc, char **a
          "Instead of --node: N nodes on 127.0.0.1, for a trial", "N"},
         {"port", 0, 0, G_OPTION_ARG_INT, &o.port,
          "Port of the first of --nodes (default: 7001); the others follow", "PORT"},
-        {"zone", 0, 0, G_OPTION_ARG_STRING_ARRAY, &o.zones,
+        {"zone", 0, 0, G_OPTION_ARG_FILENAME_ARRAY, &o.zones,
          "Nodes that may fail together, e.g. rack1=n1,n2", "NAME=nID,..."},
         {"shards", 0, 0, G_OPTION_ARG_INT, &o.shards,
          "Number of shards; cannot be changed later (default: 256)", "N"},
@@ -290,7 +290,7 @@ int cmd_init(struct ctl *ctl, const struct ctl_command *self, int argc, char **a
          "Number of groups (default: one per node); 0: all data in group 0", "N"},
         {"from", 0, 0, G_OPTION_ARG_FILENAME, &o.from,
          "Start with the files of this unmounted private store", "STORE"},
-        {"name", 0, 0, G_OPTION_ARG_STRING, &o.name, "Name, for comments in the files", "NAME"},
+        {"name", 0, 0, G_OPTION_ARG_FILENAME, &o.name, "Name, for comments in the files", "NAME"},
         {"embedded", 0, 0, G_OPTION_ARG_INT, &o.embedded,
          "N nodes on Unix sockets in DIR, without certificates", "N"},
         {NULL},

@@ -581,7 +581,7 @@ int cmd_node(struct ctl *ctl, const struct ctl_command *self, int argc, char **a
     const GOptionEntry entries[] = {
         {"learner", 0, 0, G_OPTION_ARG_NONE, &learner,
          "add: do not wait, and leave the node a learner", NULL},
-        {"zone", 0, 0, G_OPTION_ARG_STRING, &c.zone, "add, replace: the new node's zone", "NAME"},
+        {"zone", 0, 0, G_OPTION_ARG_FILENAME, &c.zone, "add, replace: the new node's zone", "NAME"},
         DEPLOY_OPTION_ENTRIES(&c.ssh,
          "add, replace: set up and start the node by ssh; the value is optional", "[USER@][HOST]"),
         {"force", 0, 0, G_OPTION_ARG_NONE, &force,

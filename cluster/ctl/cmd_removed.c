@@ -229,7 +229,7 @@ int cmd_removed(struct ctl *ctl, const struct ctl_command *self, int argc, char 
     const GOptionEntry entries[] = {
         {"below", 0, 0, G_OPTION_ARG_NONE, &below, "Also show what was removed below PATH", NULL},
         {"limit", 0, 0, G_OPTION_ARG_INT, &limit, "Show the newest N records (default 50)", "N"},
-        {"older-than", 0, 0, G_OPTION_ARG_STRING, &older, "Leave out newer records; e.g. 2d",
+        {"older-than", 0, 0, G_OPTION_ARG_FILENAME, &older, "Leave out newer records; e.g. 2d",
          "TIME"},
         {"json", 'j', 0, G_OPTION_ARG_NONE, &as_json, "Print a JSON object", NULL},
         {NULL},

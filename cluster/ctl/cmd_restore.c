@@ -255,11 +255,11 @@ int cmd_restore(struct ctl *ctl, const struct ctl_command *self, int argc, char 
 {
     struct given g = {NULL};
     const GOptionEntry entries[] = {
-        {"at", 0, 0, G_OPTION_ARG_STRING, &g.at,
+        {"at", 0, 0, G_OPTION_ARG_FILENAME, &g.at,
          "Restore the newest backup whose name begins with NAME", "NAME"},
         {"skip-damaged", 0, 0, G_OPTION_ARG_NONE, &g.skip_damaged,
          "Continue past damage in the backup, and list what is missing", NULL},
-        {"rate", 0, 0, G_OPTION_ARG_STRING, &g.rate, "Limit in bytes per second, e.g. 50M",
+        {"rate", 0, 0, G_OPTION_ARG_FILENAME, &g.rate, "Limit in bytes per second, e.g. 50M",
          "BYTES"},
         {NULL},
     };

@@ -38,7 +38,7 @@ static int parse_arguments(int argc, char **argv, struct arguments *a)
         {"stage", 0, 0, G_OPTION_ARG_INT, &a->stage, "stage of the job, from 0", "N"},
         {"uid", 0, 0, G_OPTION_ARG_INT64, &a->uid, "user to become", "N"},
         {"gid", 0, 0, G_OPTION_ARG_INT64, &a->gid, "group to become", "N"},
-        {"groups", 0, 0, G_OPTION_ARG_STRING_ARRAY, &a->groups, "other groups", "N,N"},
+        {"groups", 0, 0, G_OPTION_ARG_FILENAME_ARRAY, &a->groups, "other groups", "N,N"},
         {"directory", 0, 0, G_OPTION_ARG_FILENAME, &a->directory, "scratch directory", "DIR"},
         {"cgroup", 0, 0, G_OPTION_ARG_FILENAME, &a->cgroup, "control group to run in", "DIR"},
         {"budget", 0, 0, G_OPTION_ARG_INT64, &a->budget, "memory for collecting", "BYTES"},

@@ -2,14 +2,14 @@
 /*
  * command_line.h - parses options that may have other characters than ASCII.
  *
- * GLib converts arguments and --help by the locale's character set. But all programs run in the C
- * locale, so that a job's patterns match the same names and lines on every machine. So the
- * character set changes only while options are parsed, and only in the calling thread.
+ * All programs run in the C locale, so that a job's patterns match the same names and lines on
+ * every machine. There GLib refuses a G_OPTION_ARG_STRING that is not ASCII. So every option with a
+ * text is a G_OPTION_ARG_FILENAME, whose bytes GLib leaves as they are.
  */
 #pragma once
 
 #include <glib.h>
 #include <stdbool.h>
 
-/* g_option_context_parse in the user's character set, or in UTF-8 if that is ASCII or unknown. */
+/* g_option_context_parse, with --help in UTF-8. GLib would print "[OPTION?]" in the C locale. */
 bool command_line_parse(GOptionContext *context, int *argc, char ***argv, GError **error);

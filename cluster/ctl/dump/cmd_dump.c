@@ -66,7 +66,7 @@ int cmd_dump(struct ctl *ctl, const struct ctl_command *self, int argc, char **a
     const GOptionEntry entries[] = {
         {"json", 'j', 0, G_OPTION_ARG_NONE, &g.json, "Print one JSON object per line", NULL},
         {"shard", 0, 0, G_OPTION_ARG_INT, &g.shard, "Only this shard", "N"},
-        {"from", 0, 0, G_OPTION_ARG_STRING, &g.from, "wal: only entries from this index on",
+        {"from", 0, 0, G_OPTION_ARG_FILENAME, &g.from, "wal: only entries from this index on",
          "INDEX"},
         {"keys", 'k', 0, G_OPTION_ARG_NONE, &g.keys, "state: list the keys", NULL},
         {"values", 'v', 0, G_OPTION_ARG_NONE, &g.values,

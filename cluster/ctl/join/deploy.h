@@ -19,7 +19,7 @@ struct deploy_options {
 /* Their GOptionEntry rows. Each command has its own help for --ssh. */
 /* clang-format off */
 #define DEPLOY_OPTION_ENTRIES(o, ssh_help, ssh_value)                                              \
-    {"ssh", 0, 0, G_OPTION_ARG_STRING, &(o)->ssh, ssh_help, ssh_value},                            \
+    {"ssh", 0, 0, G_OPTION_ARG_FILENAME, &(o)->ssh, ssh_help, ssh_value},                          \
     {"mount", 0, 0, G_OPTION_ARG_FILENAME, &(o)->mount,                                            \
      "With --ssh: mount the cluster there", "DIR"},                                                \
     {"install", 0, 0, G_OPTION_ARG_FILENAME_ARRAY, &(o)->install,                                  \

@@ -300,7 +300,7 @@ int cmd_group(struct ctl *ctl, const struct ctl_command *self, int argc, char **
         {"gid", 'g', 0, G_OPTION_ARG_INT, &gid,
          "create: id of the first group (default: the lowest unused)", "N"},
         {"count", 'n', 0, G_OPTION_ARG_INT, &count, "create: number of groups (default: 1)", "N"},
-        {"members", 'm', 0, G_OPTION_ARG_STRING, &members, "create: their nodes, e.g. n1,n2,n3",
+        {"members", 'm', 0, G_OPTION_ARG_FILENAME, &members, "create: their nodes, e.g. n1,n2,n3",
          "LIST"},
         CHANGE_OPTIONS(change),
         {NULL},

@@ -179,9 +179,9 @@ int cmd_rescue(struct ctl *ctl, const struct ctl_command *self, int argc, char *
 {
     struct rescue_cmd c = {.shards = SHARDS_DEFAULT};
     const GOptionEntry entries[] = {
-        {"give-up", 0, 0, G_OPTION_ARG_STRING, &c.give_up,
+        {"give-up", 0, 0, G_OPTION_ARG_FILENAME, &c.give_up,
          "Abandon all other nodes, and the data that only they have", "nID,nID..."},
-        {"address", 0, 0, G_OPTION_ARG_STRING, &c.address,
+        {"address", 0, 0, G_OPTION_ARG_FILENAME, &c.address,
          "The node's new address (default: its old one)", "HOST:PORT"},
         {NULL},
     };
