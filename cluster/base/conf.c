@@ -184,7 +184,8 @@ int conf_number(const struct conf *c, const char *key, uint64_t lo, uint64_t hi,
     if (!e)
         return 0;
     uint64_t n;
-    if (size_parse(bytes_str(e->value), hi, &n) < 0 || n < lo)
+    const struct bytes text = bytes_str(e->value);
+    if (size_parse(text, hi, &n) < 0 || size_has_long_unit(text) || n < lo)
         return conf_error(e, msg, "\"%s\" must be a number from %llu to %llu, not \"%s\"", key,
                           (unsigned long long)lo, (unsigned long long)hi, e->value);
     *ret = n;

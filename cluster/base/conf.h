@@ -41,7 +41,7 @@ const struct conf_entry *conf_next(const struct conf *c, const char *key,
 NODISCARD int conf_check_known(const struct conf *c, const char *const known[], struct errmsg *msg);
 
 /* Typed values. An absent key leaves *ret as it is (put the default there); -ERR_CONFIG else.
- * Numbers are decimal with an optional suffix (size.h); bools yes/no, true/false, on/off. */
+ * Numbers are decimal with an optional suffix of one letter (size.h); bools yes/no, true/false, on/off. */
 NODISCARD int conf_number(const struct conf *c, const char *key, uint64_t lo, uint64_t hi,
                           struct errmsg *msg, uint64_t *ret);
 NODISCARD int conf_bool(const struct conf *c, const char *key, struct errmsg *msg, bool *ret);

@@ -215,8 +215,9 @@ static int parse_value(enum setting key, const char *typed, GString *out, struct
     if (g_str_equal(typed, "default"))
         return 0;
     int err = setting_parse(key, bytes_str(typed), &value, msg);
-    if (err == 0)
-        g_string_append(out, typed);
+    char plain[SETTING_TEXT_MAX];
+    if (err == 0) /* Nodes of LEVEL_OLDEST do not know all units of a size. */
+        g_string_append(out, key == SETTING_JOBS ? typed : setting_text(key, value, plain));
     if (err == 0 || key != SETTING_JOBS)
         return err;
     err = resolve_names(typed, out, msg);

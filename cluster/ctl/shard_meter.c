@@ -69,7 +69,7 @@ void shard_meter_end(const struct shard_meter *m)
 bool shard_meter_parse_rate(const char *text, uint64_t *ret)
 {
     uint64_t n = 0;
-    if (text && (size_parse_units(bytes_str(text), UINT64_MAX, &n) < 0 || n == 0)) {
+    if (text && (size_parse(bytes_str(text), UINT64_MAX, &n) < 0 || n == 0)) {
         (void)ctl_usage("--rate %s: expected bytes per second, e.g. 500K or 50M", text);
         return false;
     }

@@ -127,7 +127,7 @@ static int take_name(struct parse *p, const char *arg)
 static int take_max_read(struct parse *p, const char *arg)
 {
     uint64_t size;
-    if (size_parse_units(bytes_str(strchr(arg, '=') + 1), UINT_MAX, &size) < 0)
+    if (size_parse(bytes_str(strchr(arg, '=') + 1), UINT_MAX, &size) < 0)
         return errmsg_set(p->msg, -ERR_CONFIG, "%s: expected a size below 4G, such as 128K", arg);
     p->o.max_read = (unsigned)size;
     return 0;
@@ -138,7 +138,7 @@ static int take_readahead(struct parse *p, const char *arg)
     const struct bytes text = bytes_str(strchr(arg, '=') + 1);
     const uint64_t per_kib = text.n > 0 && g_ascii_isdigit(text.p[text.n - 1]) ? 1 : KIB(1);
     uint64_t size;
-    if (size_parse_units(text, READAHEAD_MAX_KIB * per_kib, &size) < 0)
+    if (size_parse(text, READAHEAD_MAX_KIB * per_kib, &size) < 0)
         return errmsg_set(p->msg, -ERR_CONFIG,
                           "%s: expected a number of KiB from 0 to %d, or a size such as 2M", arg,
                           READAHEAD_MAX_KIB);

@@ -48,7 +48,7 @@ static int parse_limit(enum quota_limit which, struct bytes text, uint64_t *ret)
         text.n--;
     if (!is_of_bytes(which) && text.n && !g_ascii_isdigit(text.p[text.n - 1]))
         return -EINVAL;
-    int err = size_parse_units(text, LIMIT_MAX, ret);
+    int err = size_parse(text, LIMIT_MAX, ret);
     return err == -ERR_TOO_BIG ? -ERANGE : -err_errno(err);
 }
 

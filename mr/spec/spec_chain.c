@@ -97,7 +97,7 @@ char *spec_set_keep(struct spec *s, const char *value)
 char *spec_set_every(struct spec *s, const char *value)
 {
     uint64_t ms;
-    char *why = spec_read_time(value, &ms);
+    char *why = spec_read_time(s, value, &ms);
     if (!why && ms < 100)
         why = g_strdup_printf("%s is too short (at least 100ms)", value);
     if (why)

@@ -49,7 +49,7 @@ char *spec_set_split(struct spec *s, const char *value)
         s->split = s->pack = 0;
         return NULL;
     }
-    char *why = spec_read_size(value, KIB(1), &s->split);
+    char *why = spec_read_size(s, value, KIB(1), &s->split);
     s->pack = s->split;
     return why;
 }

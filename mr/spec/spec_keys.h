@@ -121,8 +121,8 @@ unsigned spec_last_sort_field(const struct spec *s);
 /* spec_values.c. NULL, or what is wrong; *ret stays then. */
 char *spec_read_number(const char *value, unsigned lo, unsigned hi, unsigned *ret);
 char *spec_read_signed(const char *value, unsigned hi, int *ret); /* from -hi */
-char *spec_read_size(const char *value, uint64_t lo, uint64_t *ret);
-char *spec_read_time(const char *value, uint64_t *ret_ms);
+char *spec_read_size(struct spec *s, const char *value, uint64_t lo, uint64_t *ret);
+char *spec_read_time(struct spec *s, const char *value, uint64_t *ret_ms);
 
 /* spec_paths.c. Appends the words (char *) of a list of paths: "a b", 'a b' and a\ b are one. */
 char *spec_read_words(struct spec *s, const char *value, GPtrArray *ret);

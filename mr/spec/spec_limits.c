@@ -50,24 +50,24 @@ char *spec_set_priority(struct spec *s, const char *value)
 
 char *spec_set_timeout(struct spec *s, const char *value)
 {
-    return spec_read_time(value, &s->timeout_ms);
+    return spec_read_time(s, value, &s->timeout_ms);
 }
 
 char *spec_set_memory(struct spec *s, const char *value)
 {
-    return spec_read_size(value, MIB(16), &s->memory);
+    return spec_read_size(s, value, MIB(16), &s->memory);
 }
 
 char *spec_set_disk(struct spec *s, const char *value)
 {
     s->own_disk = true;
-    return spec_read_size(value, MIB(1), &s->disk);
+    return spec_read_size(s, value, MIB(1), &s->disk);
 }
 
 char *spec_set_cpu(struct spec *s, const char *value)
 {
     uint64_t ms = 0;
-    char *why = spec_read_time(value, &ms);
+    char *why = spec_read_time(s, value, &ms);
     s->cpu_s = (ms + 999) / 1000;
     return why;
 }

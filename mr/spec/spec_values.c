@@ -3,29 +3,17 @@
 #include "mr/spec/spec_keys.h"
 
 #include <inttypes.h>
-#include <string.h>
+#include "cluster/base/text/duration.h"
 #include "cluster/base/text/size.h"
 
-static int whole_number(const char *s, uint64_t *ret, const char **ret_end)
-{
-    if (!g_ascii_isdigit(*s))
-        return -ERR_INVALID;
-    uint64_t v = 0;
-    for (; g_ascii_isdigit(*s); s++) {
-        if (v > (UINT64_MAX - 9) / 10)
-            return -ERR_INVALID;
-        v = v * 10 + (uint64_t)(*s - '0');
-    }
-    *ret = v;
-    *ret_end = s;
-    return 0;
-}
+/* Nodes of LEVEL_OLDEST read no higher number in a time. So many hours fit 63 bits as nanoseconds. */
+#define TIME_COUNT_MAX 999999
+#define TIME_MAX_MS    (TIME_COUNT_MAX * UINT64_C(3600000))
 
 char *spec_read_number(const char *value, unsigned lo, unsigned hi, unsigned *ret)
 {
-    uint64_t v;
-    const char *end;
-    if (whole_number(value, &v, &end) < 0 || *end || v < lo || v > hi)
+    guint64 v;
+    if (!g_ascii_string_to_unsigned(value, 10, lo, hi, &v, NULL))
         return g_strdup_printf("\"%s\" is not a whole number from %u to %u", value, lo, hi);
     *ret = (unsigned)v;
     return NULL;
@@ -34,15 +22,14 @@ char *spec_read_number(const char *value, unsigned lo, unsigned hi, unsigned *re
 char *spec_read_signed(const char *value, unsigned hi, int *ret)
 {
     bool negative = *value == '-';
-    uint64_t v;
-    const char *end;
-    if (whole_number(value + negative, &v, &end) < 0 || *end || v > hi)
+    guint64 v;
+    if (!g_ascii_string_to_unsigned(value + negative, 10, 0, hi, &v, NULL))
         return g_strdup_printf("\"%s\" is not a whole number from -%u to %u", value, hi, hi);
     *ret = negative ? -(int)v : (int)v;
     return NULL;
 }
 
-char *spec_read_size(const char *value, uint64_t lo, uint64_t *ret)
+char *spec_read_size(struct spec *s, const char *value, uint64_t lo, uint64_t *ret)
 {
     uint64_t v;
     int err = size_parse(bytes_str(value), UINT64_MAX >> 20, &v);
@@ -52,25 +39,21 @@ char *spec_read_size(const char *value, uint64_t lo, uint64_t *ret)
         return g_strdup_printf("\"%s\" is not a size (for example 64M or 1G)", value);
     if (v < lo)
         return g_strdup_printf("%s is too small (at least %" PRIu64 "K)", value, lo >> 10);
+    if (size_has_long_unit(bytes_str(value)))
+        spec_needs(s, LEVEL_11);
     *ret = v;
     return NULL;
 }
 
-char *spec_read_time(const char *value, uint64_t *ret_ms)
+char *spec_read_time(struct spec *s, const char *value, uint64_t *ret_ms)
 {
-    static const struct {
-        const char *name;
-        uint64_t ms;
-    } units[] = {{"ms", 1}, {"s", 1000}, {"m", 60000}, {"h", 3600000}};
-    uint64_t v;
-    const char *end;
-    if (whole_number(value, &v, &end) == 0 && v && v < 1000000) {
-        for (unsigned i = 0; i < ARRAY_LEN(units); i++) {
-            if (strcmp(end, units[i].name) == 0) {
-                *ret_ms = v * units[i].ms;
-                return NULL;
-            }
-        }
-    }
-    return g_strdup_printf("\"%s\" is not a time (for example 10s or 5m)", value);
+    uint64_t ms;
+    if (duration_parse_ms(value, &ms) < 0 || ms == 0 || ms > TIME_MAX_MS)
+        return g_strdup_printf("\"%s\" is not a time (for example 10s or 5m)", value);
+    if (g_str_has_suffix(value, "d"))
+        spec_needs(s, LEVEL_11);
+    else if (g_ascii_strtoull(value, NULL, 10) > TIME_COUNT_MAX)
+        spec_needs(s, LEVEL_11);
+    *ret_ms = ms;
+    return NULL;
 }

@@ -20,7 +20,7 @@ static uint64_t factor_of(struct bytes unit)
     return factor;
 }
 
-int size_parse_units(struct bytes text, uint64_t max, uint64_t *ret)
+int size_parse(struct bytes text, uint64_t max, uint64_t *ret)
 {
     uint64_t n = 0;
     bool overflow = false;
@@ -37,10 +37,9 @@ int size_parse_units(struct bytes text, uint64_t max, uint64_t *ret)
     return 0;
 }
 
-int size_parse(struct bytes text, uint64_t max, uint64_t *ret)
+bool size_has_long_unit(struct bytes text)
 {
-    const bool has_long_unit = text.n >= 2 && !g_ascii_isdigit(text.p[text.n - 2]);
-    return has_long_unit ? -ERR_INVALID : size_parse_units(text, max, ret);
+    return text.n >= 2 && !g_ascii_isdigit(text.p[text.n - 2]);
 }
 
 int size_parse_mib(struct bytes text, uint64_t max_mib, uint64_t *ret_mib)

@@ -25,4 +25,14 @@ TEST(a_duration_needs_a_number_and_one_unit)
         T_ERR(ERR_INVALID, duration_parse(wrong[i], &s));
 }
 
+TEST(milliseconds_are_a_unit_only_where_they_are_the_result)
+{
+    uint64_t n = 0;
+    T_OK(duration_parse_ms("1500ms", &n));
+    assert_int_equal(n, 1500);
+    T_OK(duration_parse_ms("2m", &n));
+    assert_int_equal(n, 120000);
+    T_ERR(ERR_INVALID, duration_parse("2000ms", &n));
+}
+
 T_MAIN()

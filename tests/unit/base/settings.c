@@ -68,6 +68,12 @@ TEST(a_released_file_keeps_the_meaning_of_its_suffix)
     assert_int_equal(in_file(SETTING_SCRUB_RATE, "scrub-rate 2K"), MIB(2048));
 }
 
+TEST(a_long_unit_in_a_file_does_not_multiply_mib)
+{
+    assert_int_equal(in_file(SETTING_SCRUB_RATE, "scrub-rate 2048KiB"), MIB(2));
+    assert_int_equal(in_file(SETTING_SCRUB_RATE, "scrub-rate 2KiB"), REFUSED);
+}
+
 TEST(a_list_allows_its_users_and_the_members_of_its_groups)
 {
     assert_true(allows("1500,@2000", 1500, 1, 1));

@@ -32,7 +32,7 @@ TEST(a_size_is_digits_and_at_most_one_suffix)
 {
     static const char *const wrong[] = {"",    "K",  "-1",   "+1",
                                         " 1",  "1 ", "1 K",  "1.5G",
-                                        "1KB", "1E", "0x10", "99999999999999999999x"};
+                                        "1KK", "1E", "0x10", "99999999999999999999x"};
     for (size_t i = 0; i < ARRAY_LEN(wrong); i++)
         T_ERR(ERR_INVALID, refusal_of(bytes_str(wrong[i]), UINT64_MAX));
     T_ERR(ERR_INVALID, refusal_of(bytes_of("1\0", 2), UINT64_MAX));
@@ -63,9 +63,9 @@ TEST(a_long_unit_is_binary_with_an_i_and_decimal_without)
     } sizes[] = {{"3kB", 3000}, {"10GB", 10000000000}, {"3Ki", 3072}, {"10GiB", MIB(10240)}};
     for (size_t i = 0; i < ARRAY_LEN(sizes); i++) {
         uint64_t n = 0;
-        T_OK(size_parse_units(bytes_str(sizes[i].text), sizes[i].n, &n));
+        T_OK(size_parse(bytes_str(sizes[i].text), sizes[i].n, &n));
         assert_int_equal(n, sizes[i].n);
-        T_ERR(ERR_TOO_BIG, size_parse_units(bytes_str(sizes[i].text), n - 1, &n));
+        T_ERR(ERR_TOO_BIG, size_parse(bytes_str(sizes[i].text), n - 1, &n));
     }
 }
 
@@ -74,7 +74,7 @@ TEST(bits_and_malformed_units_are_refused)
     static const char *const wrong[] = {"1Gb", "1Gib", "1iB", "1GBi", "1GiBB", "GB", "1 GB"};
     uint64_t n;
     for (size_t i = 0; i < ARRAY_LEN(wrong); i++)
-        T_ERR(ERR_INVALID, size_parse_units(bytes_str(wrong[i]), UINT64_MAX, &n));
+        T_ERR(ERR_INVALID, size_parse(bytes_str(wrong[i]), UINT64_MAX, &n));
 }
 
 T_MAIN()
