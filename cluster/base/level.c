@@ -69,7 +69,14 @@ int levels_hear(struct bytes software, struct levels *ret)
     if (!l.newest && l.cluster)
         return -ERR_INVALID;
     if (!l.newest)
-        l = (struct levels){LEVEL_1, LEVEL_1, 0};
+        l = (struct levels){LEVEL_FIRST, LEVEL_FIRST, 0};
     *ret = l;
     return 0;
+}
+
+struct bytes levels_version(struct bytes software)
+{
+    (void)take_word(&software);
+    const struct bytes word = take_word(&software);
+    return word.n > 0 && g_ascii_isdigit(word.p[0]) ? word : BYTES_NONE;
 }

@@ -97,6 +97,12 @@ enum hello_purpose { HELLO_MAIN = 0, HELLO_BULK = 1, HELLO_READ_ANYWHERE = 2 };
 #define OLDER_MOUNTS_MAX                1000
 #define OLDER_MOUNTS_FIELDS(F, L)       F(U8, unused)
 #define OLDER_MOUNTS_REPLY_FIELDS(F, L) F(U16, status) L(counter, all, OLDER_MOUNTS_MAX)
+/* To a node that supports LEVEL_11. REFUSED_LIST: the programs that it has turned away (cluster/node/member/too_old.h).
+ * LEVEL_FLOOR, to the leader of group 0: wait for them no longer (level_floor.h there); answered by STATUS. */
+#define REFUSED_PROGRAMS_MAX            256
+#define REFUSED_LIST_FIELDS(F, L)       F(U8, unused)
+#define REFUSED_LIST_REPLY_FIELDS(F, L) F(U16, status) L(refused_program, all, REFUSED_PROGRAMS_MAX)
+#define LEVEL_FLOOR_FIELDS(F, L)        F(U8, unused)
 
 /* The client has the answers to all its requests below acked_below: the group that has `shard` keeps
  * their results no longer, in none of its shards. Answered with those that the client wrote to. */

@@ -177,6 +177,11 @@ enum { ROW_THERE = 0, ROW_GONE = 1, ROW_DAMAGED = 2 };
 /* A mount without a session. since: the time of day; directory: of a guest, else empty. */
 #define MOUNT_STATE_FIELDS(F, L)                                                                   \
     F(U64, mount) F(U64, since) F(BYTES, name) F(BYTES, from) F(BYTES, directory)
+/* key: of its certificate; machine: a hash of its address; node: 0 for a client; role: enum role; level: the newest
+ * that it speaks; from: its address and the name of its certificate; version: empty if it names none. */
+#define REFUSED_PROGRAM_FIELDS(F, L)                                                               \
+    F(U64, key) F(U64, machine) F(U32, node) F(U8, role) F(U32, level) F(U64, silent_ms)           \
+    F(BYTES, from) F(BYTES, version)
 /* A named value of group 0 (cluster/kv/meta/records.h). index: of the entry that last changed it. */
 #define RECORD_FIELDS(F, L) F(BYTES, name) F(U64, index) F(BYTES, value)
 /* What the certificate of a client, guest or administrator says (proto/client_cert.h). */
@@ -250,6 +255,7 @@ enum { ROW_THERE = 0, ROW_GONE = 1, ROW_DAMAGED = 2 };
     X(shard_row, SHARD_ROW_FIELDS)                                                                 \
     X(session_state, SESSION_STATE_FIELDS)                                                         \
     X(mount_state, MOUNT_STATE_FIELDS)                                                             \
+    X(refused_program, REFUSED_PROGRAM_FIELDS)                                                     \
     X(kv_record, RECORD_FIELDS)                                                                    \
     X(client_cert, CLIENT_CERT_FIELDS)                                                             \
     X(cert_key, CERT_KEY_FIELDS)                                                                   \

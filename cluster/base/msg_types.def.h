@@ -60,6 +60,9 @@
     X(mount_list_reply, 46, MOUNT_LIST_REPLY_FIELDS)                                               \
     X(older_mounts, 47, OLDER_MOUNTS_FIELDS)                                                       \
     X(older_mounts_reply, 48, OLDER_MOUNTS_REPLY_FIELDS)                                           \
+    X(refused_list, 54, REFUSED_LIST_FIELDS)                                                       \
+    X(refused_list_reply, 55, REFUSED_LIST_REPLY_FIELDS)                                           \
+    X(level_floor, 56, LEVEL_FLOOR_FIELDS)                                                         \
     X(check, 50, CHECK_FIELDS)                                                                     \
     X(check_started, 51, CHECK_STARTED_FIELDS)                                                     \
     X(check_ask, 52, CHECK_ASK_FIELDS)                                                             \

@@ -87,6 +87,8 @@ void client_destroy(struct client *c);
  * msg. What waiting does not cure and all nodes say (-ERR_TLS, -ERR_WRONG_CLUSTER, -ERR_FORMAT) is
  * answered at once. For mains that want to say what is wrong before they go to the background. */
 NODISCARD int client_probe(struct client *c, unsigned timeout_ms, struct errmsg *msg);
+/* The same, but also content with a leader that serves nothing yet, because it waits below LEVEL_OLDEST. */
+NODISCARD int client_find_leader(struct client *c, unsigned timeout_ms, struct errmsg *msg);
 
 /* Its certificate is a read-only one. Then no node gives it a session or promises it anything: every
  * write fails, and a listener hears nothing. */

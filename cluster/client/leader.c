@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* leader.c - which group has a shard, who leads it and who has a replica, as the nodes say: LOCATE
  * is answered by any node at once. */
+#include "cluster/base/level.h"
 #include "cluster/client/impl.h"
+#include "cluster/client/query.h"
 
 #define LEVEL_MS   250                   /* while an upgrade is half done it is in vain */
 #define SHARD_MAP_MS 250                   /* the first lease waits for it */
@@ -402,7 +404,26 @@ static void await_level(struct client *c, uint64_t deadline_ns)
             return;
 }
 
-int client_probe(struct client *c, unsigned timeout_ms, struct errmsg *msg)
+/* A leader below the floor (cluster/node/member/level_floor.h) serves nothing yet. A guest is not told the level. */
+static int check_floor(struct client *c, GString *why)
+{
+    const uint32_t leader = __atomic_load_n(&c->groups[0].leader, __ATOMIC_RELAXED);
+    struct arena a CLEANUP(arena_finish) = {0};
+    struct msg_node_status_reply status = {0};
+    struct guest_rights rights;
+
+    if (__atomic_load_n(&c->levels.now, __ATOMIC_RELAXED) >= LEVEL_OLDEST || client_guest(c, &rights))
+        return 0;
+    (void)CLIENT_QUERY(c, leader, CONNECT_MS, node_status, &(struct msg_node_status){0},
+                       node_status_reply, &a, &status, NULL);
+    if (status.note.n == 0)
+        status.note = bytes_str(FLOOR_NOTE "for group 0");
+    g_string_printf(why, "node n%u: %.*s", leader, (int)MIN(status.note.n, 400u),
+                    (const char *)status.note.p);
+    return -ERR_UNREACHABLE;
+}
+
+static int probe(struct client *c, unsigned timeout_ms, bool must_serve, struct errmsg *msg)
 {
     uint64_t deadline_ns = deadline_in(timeout_ms);
     char *why = NULL;
@@ -411,6 +432,10 @@ int client_probe(struct client *c, unsigned timeout_ms, struct errmsg *msg)
     do {
         GString *now = g_string_new(NULL);
         r = probe_once(c, deadline_ns, now);
+        if (r == 0) {
+            await_level(c, deadline_ns);
+            r = must_serve ? check_floor(c, now) : 0;
+        }
         if (!why || !deadline_over(deadline_ns)) { /* a round that was cut short says less */
             g_free(why);
             why = g_string_free(now, FALSE);
@@ -420,8 +445,16 @@ int client_probe(struct client *c, unsigned timeout_ms, struct errmsg *msg)
     } while (r < 0 && !is_lasting(r) && cancel_sleep(NULL, BACKOFF_MAX_MS / 2, deadline_ns) == 0);
     if (r < 0)
         errmsg_set(msg, r, "%.500s", why);
-    else
-        await_level(c, deadline_ns);
     g_free(why);
     return r;
+}
+
+int client_probe(struct client *c, unsigned timeout_ms, struct errmsg *msg)
+{
+    return probe(c, timeout_ms, true, msg);
+}
+
+int client_find_leader(struct client *c, unsigned timeout_ms, struct errmsg *msg)
+{
+    return probe(c, timeout_ms, false, msg);
 }

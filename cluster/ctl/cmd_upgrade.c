@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/level.h"
+#include "cluster/client/query.h"
 #include "cluster/ctl/commands.h"
 #include "cluster/ctl/ctl_survey.h"
 #include "cluster/ctl/join/deploy.h"
@@ -13,6 +14,8 @@
 #define POLL_US 200000
 /* The session of an older program that was killed has to time out first. */
 #define FINISH_TIMEOUT_S 60
+
+#define ONLY_ADMINISTRATORS "only an administrator may do that: use admin.conf"
 
 struct upgrade {
     struct client *client;
@@ -42,7 +45,7 @@ static int store_hold(struct upgrade *u, bool held, struct errmsg *msg)
     int err = record_put(u->client, LEVEL_HOLD_RECORD, held ? bytes_str("yes") : BYTES_NONE,
                          u->deadline_ns, msg);
     if (err == -ERR_DENIED)
-        return errmsg_set(msg, err, "only an administrator may do that: use admin.conf");
+        return errmsg_set(msg, err, ONLY_ADMINISTRATORS);
     if (err < 0)
         return err;
     for (bool has_time = true; has_time;) {
@@ -55,26 +58,9 @@ static int store_hold(struct upgrade *u, bool held, struct errmsg *msg)
 
 /* --- hold ------------------------------------------------------------------------------------- */
 
-static void warn_of_nodes_that_ignore_holds(const struct upgrade *u)
-{
-    for (unsigned i = 0; i < u->survey.n; i++) {
-        const struct status_node *n = &u->survey.nodes[i];
-        const uint64_t newest = n->reply ? status_counter(n->reply, "level_newest", LEVEL_1) : 0;
-        if (newest > u->level.level && newest < LEVEL_8)
-            (void)ctl_error("warning: the version on n%u ignores holds, and may raise the level to "
-                            "%u: upgrade it before the last older node",
-                            n->node, (unsigned)newest);
-    }
-}
-
 static int hold(struct upgrade *u, struct errmsg *msg)
 {
-    const unsigned before = u->level.level;
-    if (before < LEVEL_6)
-        return errmsg_set(msg, -ERR_FORMAT,
-                          "a cluster at feature level %u cannot store a hold: to keep a way back, "
-                          "leave one node at the old version",
-                          before);
+    const unsigned before = MAX(u->level.level, LEVEL_OLDEST);
     int err = store_hold(u, true, msg);
     if (err < 0)
         return err;
@@ -86,7 +72,6 @@ static int hold(struct upgrade *u, struct errmsg *msg)
                           "too late: the feature level has just risen from %u to %u, and is held "
                           "there; end that with: raftfsctl upgrade finish",
                           before, now);
-    warn_of_nodes_that_ignore_holds(u);
     return 0;
 }
 
@@ -106,7 +91,7 @@ static bool has_risen(const struct upgrade *u)
 {
     for (unsigned i = 0; i < u->survey.n; i++) {
         const struct msg_node_status_reply *r = u->survey.nodes[i].reply;
-        if (r && status_counter(r, "level", LEVEL_1) < u->level.next)
+        if (r && status_counter(r, "level", 0) < u->level.next)
             return false;
     }
     return u->level.level > 0;
@@ -120,21 +105,43 @@ static int remove_claim(struct upgrade *u, struct errmsg *msg)
     return err;
 }
 
+/* The hold stays, so that the cluster can still go back to the last release. */
+static int pass_floor(struct upgrade *u, struct errmsg *msg)
+{
+    for (bool has_time = true; has_time && u->level.level < LEVEL_OLDEST;) {
+        struct arena a CLEANUP(arena_finish) = {0};
+        struct msg_status answer = {0};
+        if (u->survey.leader)
+            (void)CLIENT_QUERY(u->client, u->survey.leader->answer->node, u->survey_ms, level_floor,
+                               &(struct msg_level_floor){0}, status, &a, &answer, NULL);
+        if (answer.status == ERR_DENIED)
+            return errmsg_set(msg, -ERR_DENIED, ONLY_ADMINISTRATORS);
+        has_time = look_again(u);
+    }
+    if (u->level.level >= LEVEL_OLDEST)
+        return 0;
+    return errmsg_set(
+        msg, -ERR_TIMEOUT,
+        "a majority of the nodes must run the new version first; see raftfs-upgrade(7)");
+}
+
 static int finish(struct upgrade *u, struct errmsg *msg)
 {
+    if (u->level.level < LEVEL_OLDEST)
+        return pass_floor(u, msg);
     const bool was_held = u->level.held;
-    int err = u->level.level >= LEVEL_6 ? store_hold(u, false, msg) : 0;
+    int err = store_hold(u, false, msg);
     if (err < 0)
         return err;
     for (bool has_time = true; has_time && !has_risen(u) && u->level.n_older == 0;)
         has_time = look_again(u);
     if (has_risen(u))
-        return u->level.level >= LEVEL_6 ? remove_claim(u, msg) : 0;
-    return errmsg_set(msg, -ERR_TIMEOUT,
-                      "%sthe level rises by itself once all nodes and mounts run the new version%s",
-                      was_held ? "the hold has ended, and " : "",
-                      u->level.level >= LEVEL_6 ? "; to keep a way back: raftfsctl upgrade hold"
-                                                : "");
+        return remove_claim(u, msg);
+    return errmsg_set(
+        msg, -ERR_TIMEOUT,
+        "%sthe level rises by itself once all nodes and mounts run the new version; to "
+        "keep a way back: raftfsctl upgrade hold",
+        was_held ? "the hold has ended, and " : "");
 }
 
 /* --- the command ------------------------------------------------------------------------------ */
@@ -160,7 +167,7 @@ static void print_text(const struct upgrade *u)
      * are older than this program. */
     for (unsigned i = 0; i < u->survey.n && u->level.n_older == 0; i++) {
         const struct status_node *n = &u->survey.nodes[i];
-        if (n->reply && status_counter(n->reply, "level_newest", LEVEL_1) < LEVEL_NEWEST)
+        if (n->reply && status_counter(n->reply, "level_newest", 0) < LEVEL_NEWEST)
             printf("n%u runs an older version than this raftfsctl\n", n->node);
     }
     health_older_mounts(
@@ -185,6 +192,17 @@ static int roll(struct ctl *ctl, const struct roll_options *o, bool as_json)
     if (as_json)
         return ctl_usage("upgrade roll: it has no --json");
     return roll_cluster(ctl, o);
+}
+
+/* A leader that waits below the floor will do. */
+static bool reach_leader(const struct ctl *ctl, struct client *c)
+{
+    struct errmsg msg = {""};
+    if (client_find_leader(c, ctl->timeout_s * 1000, &msg) == 0)
+        return true;
+    (void)ctl_error("upgrade: %s finds no leader: %s (raftfsctl status shows more)", ctl->conf,
+                    msg.text);
+    return false;
 }
 
 int cmd_upgrade(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)
@@ -213,8 +231,8 @@ int cmd_upgrade(struct ctl *ctl, const struct ctl_command *self, int argc, char 
     const bool finishes = argc > 1 && g_str_equal(argv[1], "finish");
     if (argc > 1 && !holds && !finishes)
         return ctl_usage("upgrade: expected roll, hold, finish or nothing, not \"%s\"", argv[1]);
-    struct client *CLEANUP(client_destroy) client = ctl_connect(ctl, true);
-    if (!client)
+    struct client *CLEANUP(client_destroy) client = ctl_connect(ctl, false);
+    if (!client || !reach_leader(ctl, client))
         return CTL_FAILED;
 
     const unsigned timeout_s = finishes && !ctl->timeout_given ? FINISH_TIMEOUT_S : ctl->timeout_s;

@@ -31,7 +31,7 @@ node_lib = static_library('node',
   'member/heal.c', 'member/heal_plan.c', 'member/zone.c',
   'member/member_change.c', 'member/membership.c', 'member/met.c', 'member/new_store.c',
   'member/admission.c', 'member/quarantine.c', 'member/replica_drop.c',
-  'member/cert_list.c',
+  'member/cert_list.c', 'member/level_floor.c', 'member/too_old.c',
   'member/records.c', 'member/replica_move.c', 'member/replicas.c', 'member/revoke.c', 'member/settings.c',
   include_directories: root, implicit_include_directories: false,
   dependencies: [base_dep, raft_dep, glib, threads])

@@ -26,10 +26,12 @@
 #include "cluster/node/member/clocks.h"
 #include "cluster/node/member/heal.h"
 #include "cluster/node/member/leader_move.h"
+#include "cluster/node/member/level_floor.h"
 #include "cluster/node/member/membership.h"
 #include "cluster/node/member/records.h"
 #include "cluster/node/member/replica_move.h"
 #include "cluster/node/member/replicas.h"
+#include "cluster/node/member/too_old.h"
 #include "cluster/node/moment.h"
 #include "cluster/node/recall.h"
 #include "cluster/node/member/revoke.h"
@@ -83,6 +85,8 @@ static const struct request_kind kinds[] = {
     {MSG_mount_announce, MAY(ROLE_CLIENT), false, serve_mount_announce},
     {MSG_mount_list, ANYONE, false, serve_mount_list},
     {MSG_older_mounts, ANYONE, false, serve_older_mounts},
+    {MSG_refused_list, ANYONE, false, serve_refused_list},
+    {MSG_level_floor, MAY(ROLE_ADMIN), false, serve_level_floor},
     {MSG_locate, ANYONE | MAY(ROLE_GUEST), false, serve_locate},
     {MSG_node_status, ANYONE, false, serve_node_status},
     {MSG_readiness, ANYONE, false, serve_readiness},

@@ -14,7 +14,10 @@
 #include "cluster/node/member/admission.h"
 #include "cluster/node/member/clocks.h"
 #include "cluster/node/member/heal.h"
+#include "cluster/node/member/level.h"
+#include "cluster/node/member/level_floor.h"
 #include "cluster/node/member/membership.h"
+#include "cluster/node/member/too_old.h"
 #include "cluster/node/member/zone.h"
 #include "cluster/node/replica/damage.h"
 #include "cluster/node/replica/group.h"
@@ -36,7 +39,7 @@
 #include "cluster/node/write/stage.h"
 #include "cluster/store/wal/archive.h"
 
-#define COUNTERS (190 + NODES_MAX) /* the wire allows 256; the last ones are left out */
+#define COUNTERS (191 + NODES_MAX) /* the wire allows 256; the last ones are left out */
 
 int serve_locate(struct conn *c, uint64_t id, struct bytes body)
 {
@@ -154,7 +157,11 @@ static const char *status_note(struct node *n, const struct group *g, const stru
     uint64_t bytes;
     if (n->starting)
         return "starting: the first log write is under way";
-    if (n->too_old && s->leader == RAFT_NONE)
+    const char *floor = level_floor_note(n);
+    if (floor)
+        return floor;
+    /* An older node refuses with the same error as a newer one. */
+    if (n->too_old && s->leader == RAFT_NONE && !too_old_has_node(n))
         return "too old for this cluster's feature level: upgrade raftfs on this machine";
     const char *refill = refill_note(n);
     if (refill)
@@ -352,9 +359,10 @@ static uint32_t fill_counters(struct node *n, struct counter *ret, uint32_t max)
         {"heal_groups_rebuilding", healing.rebuilding},
         {"heal_groups_blocked", healing.blocked},
         {"heal_paused", healing.paused},
-        {"level", n->level},
+        {"level", level_reported(n)},
         {"level_due", n->level_due},
         {"level_newest", n->config.level_max},
+        {"refused_programs", too_old_count(n)},
         {"older_clients", level_older_clients(n)},
         {"older_sessions", behind},
         {"older_mounts", behind ? sessions_mounts_behind(first->sessions, n->config.level_max) : 0},

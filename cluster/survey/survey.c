@@ -168,6 +168,7 @@ static bool survey_once(struct client *c, unsigned timeout_ms, struct survey *s)
     ask_delegations(s, timeout_ms);
     detours_ask(c, s->nodes, s->n, timeout_ms, &s->detours);
     older_mounts_ask(c, s->nodes, s->n, timeout_ms, &s->older_mounts);
+    refused_programs_ask(c, s->nodes, s->n, timeout_ms, &s->refused_programs);
     return missed_a_member(s, &asked);
 }
 
@@ -306,6 +307,7 @@ void survey_judge(const struct survey *s, GArray *ret)
                             .restoring = is_restoring(s),
                             .detours = &s->detours,
                             .older_mounts = &s->older_mounts,
+                            .refused_programs = &s->refused_programs,
                             .balance = s->balance,
                             .delegations = &s->delegations};
     see_certificates(s->client, &v);
@@ -329,5 +331,6 @@ void survey_finish(struct survey *s)
     delegation_list_finish(&s->delegations);
     detours_finish(&s->detours);
     older_mounts_finish(&s->older_mounts);
+    refused_programs_finish(&s->refused_programs);
     g_free(TAKE(s->balance));
 }

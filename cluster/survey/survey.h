@@ -13,6 +13,7 @@
 #include "cluster/survey/members.h"
 #include "cluster/survey/older_mounts.h"
 #include "cluster/survey/owners.h"
+#include "cluster/survey/refused_programs.h"
 #include "cluster/survey/status_level.h"
 
 /* A node, and what is known of it as a member of group 0. */
@@ -44,6 +45,7 @@ struct survey {
     struct delegation_list delegations;
     struct detours detours;
     struct older_mounts older_mounts;
+    struct refused_programs refused_programs;
     struct balance_status *balance; /* NULL: unknown */
 };
 

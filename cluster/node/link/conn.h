@@ -30,6 +30,7 @@ struct conn {
     unsigned level;            /* the newest feature level (base/level.h) that both ends speak */
     char text[120];            /* for messages */
     bool dialed, said_hello, greeted, closing;
+    bool is_too_old;     /* its hello was refused for that (member/level.h) */
     bool self;           /* no net: frames go to asks_to_self */
     uint8_t purpose;     /* enum hello_purpose */
     bool read_anywhere;  /* a client that asks any node for its reads */

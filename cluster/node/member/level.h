@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * level.h - the cluster's feature level (base/level.h): which programs this node refuses, and when
- * it goes by a new level. level_raise.h tells when the level rises.
+ * it goes by a new level. level_floor.h and level_raise.h tell when the level rises.
  *
  * The entry that raises it (KV_CMD_LEVEL) is the one entry that is new at the level before, and
  * every node that gets it can read it. A node refuses older programs from the moment in which this
@@ -21,8 +21,14 @@
 
 /* A hello arrived: sets c->level. -ERR_FORMAT: the two programs have no level in common that the
  * cluster allows; msg tells the operator of the other program what to do, or the operator of this
- * one if the other side is ahead. -ERR_INVALID. */
+ * one if the other side is ahead. -ERR_UNREACHABLE: the other is too old, but this node is below the floor, so it
+ * should try again. -ERR_INVALID. */
 NODISCARD int level_greet(struct conn *c, const struct msg_hello *hello, struct errmsg *msg);
+/* The level for hellos and the status. Below the floor it is the stored one, unlike node_level: a client of the last
+ * release would use a higher one with the older nodes, too. */
+unsigned level_reported(const struct node *n);
+/* Is this a client that follows the cluster's level, and holds it back? Guests do neither. */
+bool level_counts_client(const struct conn *c);
 
 /* A LEVEL stands in group 0's log now, at this entry, committed or not. */
 void level_appended(struct group *g, struct bytes body, raft_index index);

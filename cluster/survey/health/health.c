@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdarg.h>
 #include <string.h>
+#include "cluster/base/level.h"
 #include "cluster/survey/detours.h"
 #include "cluster/survey/health/finding.h"
 #include "cluster/survey/health/health_backup.h"
@@ -22,6 +23,7 @@
 #include "cluster/survey/health/health_zones.h"
 #include "cluster/survey/older_mounts.h"
 #include "cluster/survey/health/redundancy.h"
+#include "cluster/survey/refused_programs.h"
 #include "cluster/survey/snapshot_list.h"
 
 #define ROOM_PERCENT 10 /* of a disk, that should be left for data */
@@ -230,6 +232,22 @@ static bool judge_revoked(const struct health_view *v, GArray *ret)
     return true;
 }
 
+/* No group but 0 runs below the floor, so every other finding would blame the nodes wrongly. */
+static bool judge_floor(const struct health_view *v, GArray *ret)
+{
+    const guint before = ret->len;
+    for (unsigned i = 0; i < v->n && v->level->level < LEVEL_OLDEST; i++) {
+        const struct status_node *n = &v->nodes[i];
+        if (n->reply && bytes_has_prefix(n->reply->note, bytes_str(FLOOR_NOTE)))
+            findings_add(ret, HEALTH_DOWN, "upgrade-waits", n->node, "n%u: %.*s", n->node,
+                         (int)MIN(n->reply->note.n, 400u), (const char *)n->reply->note.p);
+    }
+    if (ret->len == before)
+        return false;
+    health_refused_programs(v, ret);
+    return true;
+}
+
 static int worst_first(const void *a, const void *b)
 {
     const struct finding *x = a, *y = b;
@@ -238,7 +256,7 @@ static int worst_first(const void *a, const void *b)
 
 static void judge_all(const struct health_view *v, GArray *ret)
 {
-    if (judge_revoked(v, ret) || health_refused_majority(v, ret))
+    if (judge_revoked(v, ret) || health_refused_majority(v, ret) || judge_floor(v, ret))
         return;
     /* These arrays have no clear function, because their elements move to `ret`. */
     g_autoptr(GArray) first = g_array_new(FALSE, FALSE, sizeof(struct finding));
@@ -264,6 +282,7 @@ static void judge_all(const struct health_view *v, GArray *ret)
     judge_level(v, ret);
     if (!v->level->held)
         health_older_mounts(v, ret);
+    health_refused_programs(v, ret);
     health_judge_healing(v, ret);
     health_balance(v, ret);
     health_scrub(v, ret);

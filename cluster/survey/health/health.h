@@ -22,6 +22,7 @@ struct balance_status;
 struct delegation_list;
 struct detours;
 struct older_mounts;
+struct refused_programs;
 
 struct health_view {
     const struct status_node *nodes; /* members only */
@@ -35,11 +36,12 @@ struct health_view {
     bool restoring;                              /* from a backup (base/proto/restoring.h) */
     /* The certificates of the client that asks. cert_name NULL: it has none, or a node's. */
     const char *cert_name;
-    uint64_t cert_ends, authority_ends;        /* since 1970; 0: there is none */
-    const struct delegation_list *delegations; /* may be NULL */
-    const struct detours *detours;             /* may be NULL */
-    const struct older_mounts *older_mounts;   /* may be NULL */
-    const struct balance_status *balance;      /* may be NULL */
+    uint64_t cert_ends, authority_ends;              /* since 1970; 0: there is none */
+    const struct delegation_list *delegations;       /* may be NULL */
+    const struct detours *detours;                   /* may be NULL */
+    const struct older_mounts *older_mounts;         /* may be NULL */
+    const struct refused_programs *refused_programs; /* may be NULL */
+    const struct balance_status *balance;            /* may be NULL */
 };
 
 /* Adds findings to `ret`. First come slow parts, then the nodes and replicas that do not count, then what
