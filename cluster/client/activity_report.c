@@ -1,14 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/client/activity_report.h"
 
-#include "cluster/base/level.h"
 #include "cluster/client/impl.h"
 
 int client_report_activity(struct client *c, const struct msg_activity_report *m,
                            uint64_t deadline_ns, struct client_cancel *cancel)
 {
-    if (client_level(c) < LEVEL_8)
-        return -ERR_FORMAT;
     struct client_call *call CLEANUP(call_destroy) = call_create(c, MSG_status);
 
     call_is_small(call);

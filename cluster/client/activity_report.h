@@ -4,7 +4,7 @@
 
 #include "cluster/client/client.h"
 
-/* It may arrive more than once. deadline_ns: by clock_mono_ns. cancel may be NULL. -ERR_FORMAT below LEVEL_8;
+/* It may arrive more than once. deadline_ns: by clock_mono_ns. cancel may be NULL.
  * -ERR_TIMEOUT, -ERR_CANCELED. A report that the leader refuses for good counts as delivered. */
 NODISCARD int client_report_activity(struct client *c, const struct msg_activity_report *m,
                                      uint64_t deadline_ns, struct client_cancel *cancel);

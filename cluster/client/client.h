@@ -46,8 +46,7 @@ struct client;
  * Promises: a client with a listener may keep what it read. A group promises to tell it before that
  * changes, and the client may count on that for as long as it has the group's lease. For each group
  * that it asked for a promise a thread of the client listens to the leader. Nothing is promised
- * before its first lease has come, in a cluster below LEVEL_2, or by an answer to a request that
- * had to be sent again.
+ * before its first lease has come, or by an answer to a request that had to be sent again.
  *
  * An answer may be older than what the listener was told while it was under way: see fs/cache/cache.h for
  * what may be kept.
@@ -135,7 +134,7 @@ void client_cancel_finish(struct client_cancel *x);
 void client_cancel_fire(struct client_cancel *x);
 void client_cancel_reset(struct client_cancel *x);
 
-/* From LEVEL_9 on, a read may ask for the turn of its first key (cluster/node/write/turn.h). */
+/* A read may ask for the turn of its first key (cluster/node/write/turn.h). */
 struct txn_turn {
     uint64_t session; /* that will write the key; 0: it does not ask */
     uint64_t number;  /* unique within the session */
@@ -200,7 +199,7 @@ void txn_max64(struct txn *t, struct bytes key, uint64_t off, uint64_t value);
 void txn_time64(struct txn *t, struct bytes key, uint64_t off);
 
 /*
- * Snapshots, from LEVEL_6 on. A transaction with `snapshot` set has no writes. Its compares, gets
+ * Snapshots. A transaction with `snapshot` set has no writes. Its compares, gets
  * and scans may be in any shards; each shard costs one request. It needs no session, never waits for
  * a lock or a delegation, and gets no promise. -ERR_NOT_FOUND: there is no such snapshot (any more).
  * The `version` of a scan's result is the shard's write counter at the snapshot. txn_reset clears
@@ -214,14 +213,14 @@ unsigned txn_changed(struct txn *t, struct bytes lo, struct bytes hi, uint64_t s
 /* As txn_scan, but the values of versions up to `version` are left out: for incremental backups. */
 unsigned txn_scan_since(struct txn *t, struct bytes lo, struct bytes hi, uint64_t version,
                         uint64_t limit);
-/* Finds the keys that share a value (KV_SCAN_BODIES), from LEVEL_7 on. Paged like a scan. */
+/* Finds the keys that share a value (KV_SCAN_BODIES). Paged like a scan. */
 unsigned txn_scan_bodies(struct txn *t, struct bytes lo, struct bytes hi, uint64_t limit);
 /* For implementations of txn_wait: advances each scan that has found nothing yet and names where to
  * continue. True: there was one, so the transaction must run again. */
 bool txn_resume_scans(struct txn *t);
 
 /*
- * Clones, from LEVEL_6 on. Makes [lo, hi) a copy of another range of the same shard, as that is in
+ * Clones. Makes [lo, hi) a copy of another range of the same shard, as that is in
  * `snapshot` (0: now). Large values are shared, not copied. lo and hi have their first source.n
  * bytes in common; the source range has `source` in place of these. Keys that the source lacks are
  * deleted. The copies get the transaction's version.
@@ -241,7 +240,7 @@ struct txn_cloned {
 NODISCARD int txn_cloned(const struct txn *t, struct txn_cloned *ret);
 
 /*
- * Write delegations; base/proto/delegation.h has the rules. Only at LEVEL_6, and with a listener, whose
+ * Write delegations; base/proto/delegation.h has the rules. Only with a listener, whose
  * `recall` gets the recalls. Set txn.session. Once a session has sent a TAKE, the client names it in
  * all reads, and keeps places in its window free for batches, TAKE, CLEAN and RETURN. These four
  * never fail with -ERR_NO_SPACE: they wait. So does any request that meets another's delegation.
@@ -256,7 +255,7 @@ void txn_return(struct txn *t, uint16_t shard, uint64_t epoch);
 void client_keep_lease(struct client *c, uint16_t shard);
 /* The holder has dated a change itself: the client's next write gets a later time. */
 void client_note_time(struct client *c, uint64_t time);
-/* Sends HELD_UP to the leader of m->shard's group. Only at LEVEL_7. It needs no place in the window, so no
+/* Sends HELD_UP to the leader of m->shard's group. It needs no place in the window, so no
  * write delays it. -ERR_TIMEOUT, -ERR_CANCELED, or the leader's refusal. */
 NODISCARD int client_report_held_up(struct client *c, const struct msg_held_up *m,
                                     unsigned deadline_ms, struct client_cancel *cancel);
@@ -316,7 +315,7 @@ unsigned client_nodes(struct client *c, uint32_t *ret_ids, unsigned max);
 NODISCARD int client_learn_nodes(struct client *c, uint32_t node, struct client_cancel *cancel);
 const char *client_node_address(struct client *c, uint32_t node);
 uint64_t client_cluster(struct client *c);
-/* The cluster's feature level (base/level.h), as last heard from a node; LEVEL_1 until then. It
+/* The cluster's feature level (base/level.h), as last heard from a node; at least LEVEL_OLDEST. It
  * never goes down. What an answer shows was written at this level, or one below that has just
  * ended. */
 unsigned client_level(const struct client *c);

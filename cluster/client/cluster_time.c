@@ -6,7 +6,6 @@
  * was seen must be dated later all the same (make, rsync -u and tar go by it); so the node that the
  * write goes to is told first what time its client has seen, unless it has said a later one itself.
  */
-#include "cluster/base/level.h"
 #include "cluster/client/impl.h"
 
 /* Dates may also come back from the future, see node/member/clocks.h. */
@@ -38,7 +37,7 @@ uint64_t cluster_time_to_tell(const struct client_call *call)
     const struct client *c = call->owner;
     uint64_t seen = __atomic_load_n(&c->seen, __ATOMIC_RELAXED);
 
-    if (!call->seq || client_level(c) < LEVEL_2)
+    if (!call->seq)
         return 0;
     return seen > __atomic_load_n(&c->nodes[call->node].seen, __ATOMIC_RELAXED) ? seen : 0;
 }

@@ -13,7 +13,6 @@
  * which gets a lease again. Before its first answer, and after a refusal, nothing is kept, so reads
  * ask for no promises.
  */
-#include "cluster/base/level.h"
 #include "cluster/base/thread.h"
 #include "cluster/client/impl.h"
 #include "cluster/client/lease.h"
@@ -162,7 +161,7 @@ static int listen_or_rest(struct listen_thread *lt)
 
     if (idle && !lt->term)
         return cancel_sleep(&lt->cancel, TOLD_MS, 0);
-    if (!idle && client_level(lt->client) >= LEVEL_6)
+    if (!idle)
         leader_learn_shards(lt->client, &lt->cancel);
     int r = need_session(lt);
     return r < 0 ? r : listen_once(lt, idle ? LISTEN_IDLE : LISTEN_LEASE);
@@ -229,7 +228,7 @@ uint64_t listen_lease(const struct client_group *g)
 
 void listen_need(struct client *c, struct client_group *g)
 {
-    if (!c->options.listener || client_level(c) < LEVEL_2)
+    if (!c->options.listener)
         return;
     __atomic_store_n(&g->asked_ns, clock_mono_ns(), __ATOMIC_SEQ_CST);
     struct listen_thread *lt = __atomic_load_n(&g->listen_thread, __ATOMIC_ACQUIRE);

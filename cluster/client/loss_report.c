@@ -1,13 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/client/loss_report.h"
 
-#include "cluster/base/level.h"
 #include "cluster/client/impl.h"
 
 int client_report_loss(struct client *c)
 {
-    if (client_level(c) < LEVEL_8)
-        return 0;
     struct client_call *call CLEANUP(call_destroy) = call_create(c, MSG_status);
     const struct msg_loss_report m = {client_session(c)};
 

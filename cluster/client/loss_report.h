@@ -7,5 +7,5 @@
 struct client;
 
 /* Records the loss under the present session, and waits for group 0 without a limit. A repetition only renews the
- * record's time. Below LEVEL_8 it does nothing. -ERR_NO_SESSION, -ERR_NO_SPACE. */
+ * record's time. -ERR_NO_SESSION, -ERR_NO_SPACE. */
 NODISCARD int client_report_loss(struct client *c);

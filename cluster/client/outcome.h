@@ -7,7 +7,7 @@
 
 #include "cluster/client/client.h"
 
-/* For a write that has just failed with -ERR_NO_SESSION, and is not `undone`. Only at LEVEL_9. It waits for group 0
+/* For a write that has just failed with -ERR_NO_SESSION, and is not `undone`. It waits for group 0
  * and for the group that decides the write. cancel may be NULL.
  *
  *   0                 It has succeeded. t->reply is valid, but may be old, and promises nothing.

@@ -12,8 +12,7 @@ int client_query(struct client *c, uint32_t node, unsigned timeout_ms, unsigned 
     if (err < 0)
         return err;
     if (got != answer_type)
-        return errmsg_set(msg, -ERR_INVALID, "n%u refuses the request %s; it may be too old", node,
-                          msg_name(type));
+        return errmsg_set(msg, -ERR_INVALID, "n%u refuses the request %s", node, msg_name(type));
     *ret = arena_copy(a, buf_bytes(answer));
     return 0;
 }

@@ -2,7 +2,6 @@
 /* session_adopt.c - keeps the journal, and settles what an earlier process has left in it. */
 #include "cluster/client/session_adopt.h"
 
-#include "cluster/base/level.h"
 #include "cluster/base/proto/delegation.h"
 #include "cluster/client/impl.h"
 
@@ -119,8 +118,7 @@ static bool return_delegation(struct client *c, uint16_t shard)
 /* Other mounts wait for the lease of the earlier process until this one listens. */
 static void listen_everywhere(struct client *c)
 {
-    if (client_level(c) >= LEVEL_6)
-        leader_learn_shards(c, NULL);
+    leader_learn_shards(c, NULL);
     for (uint16_t shard = 0; shard < client_shards(c); shard++)
         client_keep_lease(c, shard);
 }

@@ -1,15 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/client/session_end.h"
 
-#include "cluster/base/level.h"
 #include "cluster/client/impl.h"
 
 int client_session_end(struct client *c, uint64_t session, enum session_end *ret)
 {
-    if (client_level(c) < LEVEL_8) {
-        *ret = SESSION_END_FENCED;
-        return 0;
-    }
     struct client_call *call CLEANUP(call_destroy) = call_create(c, MSG_session_end_reply);
     struct arena a CLEANUP(arena_finish) = {0};
     const struct msg_session_end m = {session};

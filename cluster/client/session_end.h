@@ -15,12 +15,11 @@ struct client;
 enum session_end {
     /* It is still listed, so a write of it may still land in some group. */
     SESSION_END_PENDING,
-    /* All groups refuse it, and it has ended only by silence, at LEVEL_8 or later. An unanswered recall is silence. */
+    /* All groups refuse it, and it has ended only by silence. An unanswered recall is silence. */
     SESSION_END_TIMED_OUT,
-    /* It was evicted or closed, it ended below LEVEL_8, or the cluster does not remember. */
+    /* It was evicted or closed, or the cluster does not remember. */
     SESSION_END_FENCED,
 };
 
-/* Linearizable. -ERR_TIMEOUT after some seconds. Below LEVEL_8 the answer is FENCED at once, even if the session
- * is still listed. */
+/* Linearizable. -ERR_TIMEOUT after some seconds. */
 NODISCARD int client_session_end(struct client *c, uint64_t session, enum session_end *ret);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/client/snapshots.h"
 
-#include "cluster/base/level.h"
 #include "cluster/base/text/refusal.h"
 #include "cluster/base/rng.h"
 #include "cluster/base/progress.h"
@@ -34,12 +33,6 @@ static int run(struct client *c, struct client_call *call, unsigned deadline_ms,
         return 0;
     if (dec_status(buf_bytes(call->reply), &a, &status) < 0 || status.status == 0)
         return refusal_set(msg, -ERR_INVALID, 0, BYTES_NONE);
-    /* Older nodes do not know these requests. */
-    if (status.status == ERR_FORMAT || (status.status == ERR_INVALID && client_level(c) < LEVEL_6))
-        return errmsg_set(
-            msg, -ERR_FORMAT,
-            "snapshots need feature level 6: in a new cluster, try again in 10 seconds; "
-            "otherwise start or upgrade what raftfsctl status names");
     return refusal_set(msg, status.status, 0, status.detail);
 }
 
@@ -80,9 +73,9 @@ int snapshots_list(struct client *c, unsigned deadline_ms, struct client_cancel 
 
     FRAME(&call->frame, snapshot_list, call->ticket.id, &(struct msg_snapshot_list){0});
     int err = run(c, call, deadline_ms, cancel, msg);
-    if (err < 0 && !(err == -ERR_FORMAT && call->reply))
+    if (err < 0)
         return err;
-    if (err == 0 && dec_record_list_reply(buf_bytes(call->reply), &a, &reply) < 0)
+    if (dec_record_list_reply(buf_bytes(call->reply), &a, &reply) < 0)
         return refusal_set(msg, -ERR_INVALID, 0, BYTES_NONE);
     snapshot_catalog_read(reply.records, reply.n_records, ret);
     return 0;

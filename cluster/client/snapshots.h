@@ -8,7 +8,6 @@
  *   -ERR_TIMEOUT    no answer in time. A change may still take effect.
  *   -ERR_CANCELED   the same, after client_cancel_fire
  *   -ERR_DENIED     the certificate is a guest's, or read-only (that may list)
- *   -ERR_FORMAT     the cluster is below LEVEL_6 (it has no snapshots, so listing works)
  */
 #pragma once
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/client/source.h"
 
+#include "cluster/base/level.h"
 #include "cluster/client/impl.h"
 
 int client_create_for_source(const struct client_source *source, struct client **ret)
@@ -13,7 +14,7 @@ int client_create_for_source(const struct client_source *source, struct client *
     c->source = source;
     c->cluster = source->id;
     c->shards = source->shards;
-    c->levels.now = source->level;
+    c->levels.now = MAX(source->level, LEVEL_OLDEST);
     *ret = c;
     return 0;
 }

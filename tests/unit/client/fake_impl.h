@@ -35,7 +35,7 @@ struct fake_node {
     uint32_t tell;
     bool tell_set, hang, lags;
     uint64_t hello_cluster;
-    struct levels levels; /* newest 0: it says nothing of them, as the first release */
+    struct levels levels;
     bool tells_level;     /* that the cluster has risen: before its next answer */
     uint32_t hello_node, hello_protocol;
     unsigned accepted, closed;

@@ -44,12 +44,10 @@ static void put_status(struct fake_conn *c, uint64_t id, unsigned status, uint32
 static void put_hello(struct fake_conn *c)
 {
     char text[LEVELS_TEXT_MAX];
-    const struct levels *levels = &c->node->levels;
     struct msg_hello m = {.protocol = c->node->hello_protocol,
                           .cluster = c->node->hello_cluster,
                           .node = c->node->hello_node,
-                          .software =
-                              levels->newest ? levels_say(levels, text) : bytes_str("raftfs")};
+                          .software = levels_say(&c->node->levels, text)};
     struct enc e = {0};
     FRAME(&e, hello, 0, &m);
     put_enc(c, &e);

@@ -82,7 +82,8 @@ static struct fake *create(unsigned nodes, unsigned in_conf, bool tls)
         f->nodes[i] = (struct fake_node){.id = i + 1,
                                          .hello_cluster = FAKE_CLUSTER,
                                          .hello_node = i + 1,
-                                         .hello_protocol = HELLO_PROTOCOL};
+                                         .hello_protocol = HELLO_PROTOCOL,
+                                         .levels = {LEVEL_OLDEST, LEVEL_OLDEST, LEVEL_OLDEST}};
         (tls ? listen_tls : listen_unix)(f, &f->nodes[i], i < in_conf ? conf : unsaid);
     }
     f->conf = t_path(f->dir, "client.conf");
@@ -241,7 +242,7 @@ void fake_identity(struct fake *f, uint32_t node, uint64_t cluster, uint32_t id,
 void fake_level(struct fake *f, uint32_t node, unsigned newest, unsigned cluster)
 {
     pthread_mutex_lock(&f->lock);
-    f->nodes[node - 1].levels = (struct levels){LEVEL_1, newest, cluster};
+    f->nodes[node - 1].levels = (struct levels){MIN(LEVEL_OLDEST, newest), newest, cluster};
     f->nodes[node - 1].tells_level = true;
     unlock_and_wake(f);
 }

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A client keeps what groups promised to tell it: what its listener hears, and when. */
-#include "cluster/base/level.h"
 #include "cluster/client/impl.h"
 #include "tests/unit/client/fake_listen.h"
 #include "tests/unit/client/setup.h"
@@ -50,7 +49,7 @@ static void hear_anew(void)
     pthread_mutex_unlock(&received.lock);
 }
 
-static int start(struct fake *fake, unsigned level)
+static int start(struct fake *fake)
 {
     static const struct client_listener listener = {
         .forget = on_forget, .recall = on_recall, .lease = on_lease};
@@ -58,15 +57,13 @@ static int start(struct fake *fake, unsigned level)
     struct errmsg msg;
     x = (struct fixture){.fake = fake};
     received.said = g_string_new(NULL);
-    for (uint32_t node = 1; node <= 3; node++)
-        fake_level(fake, node, LEVEL_NEWEST, level);
     T_OK_MSG(client_create(&o, &x.client, &msg), &msg);
     return 0;
 }
 
 static int set_up(void **state UNUSED)
 {
-    return start(fake_create(3), LEVEL_2);
+    return start(fake_create(3));
 }
 
 /* Its reads may be answered by any node. */
@@ -77,17 +74,7 @@ static int set_up_any(void **state UNUSED)
     assert_true(g_file_get_contents(fake_conf(fake), &text, NULL, NULL));
     longer = g_strconcat(text, "read-from any\n", NULL);
     t_write_file(fake_conf(fake), longer, strlen(longer));
-    return start(fake, LEVEL_2);
-}
-
-static int set_up_new(void **state UNUSED)
-{
-    return start(fake_create(3), LEVEL_6);
-}
-
-static int set_up_old(void **state UNUSED)
-{
-    return start(fake_create(3), LEVEL_1);
+    return start(fake);
 }
 
 static int end(void **state UNUSED)
@@ -204,14 +191,6 @@ TEST_WITH(a_group_is_listened_to_though_its_leader_leads_the_one_that_was_asked_
     T_OK(read_in(7, &p));
     assert_int_equal(p.gid, 2);
     assert_int_equal(p.term, FAKE_TERM);
-}
-
-TEST_WITH(nobody_listens_in_a_cluster_of_level_1, set_up_old, end)
-{
-    assert_int_equal(promised_term(), 0);
-    T_OK(put_key(x.client, 0, NULL));
-    assert_int_equal(promised_term(), 0);
-    assert_null(x.client->groups[0].listen_thread);
 }
 
 /* --- what the listener hears ------------------------------------------------------------------ */
@@ -338,19 +317,19 @@ static uint64_t named_after_renewal(bool leased)
     return named_lease(leased);
 }
 
-TEST_WITH(a_read_names_the_lease_only_if_it_may_rely_on_it, set_up_new, end)
+TEST_WITH(a_read_names_the_lease_only_if_it_may_rely_on_it, set_up, end)
 {
     T_EVENTUALLY(named_after_renewal(true) == FAKE_TERM);
     assert_int_equal(named_after_renewal(false), 0);
 }
 
-TEST_WITH(a_read_names_no_lease_that_has_expired, set_up_new, end)
+TEST_WITH(a_read_names_no_lease_that_has_expired, set_up, end)
 {
     T_EVENTUALLY(named_after_renewal(true) == FAKE_TERM);
     T_EVENTUALLY(parked(0) && named_lease(true) == 0);
 }
 
-TEST_WITH(a_read_names_no_lease_that_was_given_up, set_up_new, end)
+TEST_WITH(a_read_names_no_lease_that_was_given_up, set_up, end)
 {
     T_EVENTUALLY(named_after_renewal(true) == FAKE_TERM);
     fake_term(x.fake, 0, 6);
@@ -358,13 +337,7 @@ TEST_WITH(a_read_names_no_lease_that_was_given_up, set_up_new, end)
     assert_int_not_equal(named_lease(true), FAKE_TERM);
 }
 
-TEST_WITH(a_read_names_no_lease_to_nodes_that_would_not_understand, set_up, end)
-{
-    begin();
-    assert_int_equal(named_after_renewal(true), 0);
-}
-
-TEST_WITH(a_client_that_listens_knows_the_group_of_a_shard_that_it_has_never_used, set_up_new, end)
+TEST_WITH(a_client_that_listens_knows_the_group_of_a_shard_that_it_has_never_used, set_up, end)
 {
     fake_lead_group(x.fake, 2, 3);
     fake_own(x.fake, 7, 2);
@@ -380,7 +353,7 @@ static uint32_t group_after_renewal(uint16_t shard)
     return x.client->groups[client_group(x.client, shard)].gid;
 }
 
-TEST_WITH(a_client_that_finds_one_shard_moved_learns_where_the_others_went, set_up_new, end)
+TEST_WITH(a_client_that_finds_one_shard_moved_learns_where_the_others_went, set_up, end)
 {
     struct promise unused;
     begin();

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The session: opened at the first write, lost once, opened again. Cancels and deadlines. */
-#include "cluster/base/level.h"
 #include "cluster/client/session_end.h"
 #include "cluster/client/impl.h"
 #include "tests/unit/client/setup.h"
@@ -61,14 +60,10 @@ static enum session_end end_of(uint64_t session)
     return end;
 }
 
-TEST(the_end_of_a_session_is_asked_for_only_from_level_8_on)
+TEST(the_cluster_tells_whether_and_how_a_session_has_ended)
 {
     T_OK(put_key(x.client, 0, NULL));
     uint64_t session = client_session(x.client);
-    assert_int_equal(end_of(session), SESSION_END_FENCED);
-    assert_int_equal(fake_count(x.fake, MSG_session_end), 0);
-    fake_level(x.fake, 1, LEVEL_8, LEVEL_8);
-    T_OK(get_key(x.client, 0, NULL));
     assert_int_equal(end_of(session), SESSION_END_PENDING);
     fake_expire(x.fake);
     assert_int_equal(end_of(session), SESSION_END_TIMED_OUT);
@@ -285,7 +280,7 @@ TEST(a_client_can_be_destroyed_with_cancelled_writes_and_idle_connections)
 }
 
 #define S(fn) cmocka_unit_test_setup_teardown(fn, one_node, tear_down)
-T_MAIN(S(the_end_of_a_session_is_asked_for_only_from_level_8_on),
+T_MAIN(S(the_cluster_tells_whether_and_how_a_session_has_ended),
        S(the_first_write_opens_it_and_destroy_closes_it), S(threads_that_write_first_share_one),
        S(an_expired_session_is_told_once_and_writes_fail_until_there_is_a_new_one),
        S(a_session_that_has_outlived_a_sleep_goes_on),
