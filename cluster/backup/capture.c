@@ -8,7 +8,6 @@
 #define ASK_MS    400
 /* How long transactions in progress may take to finish. */
 #define HOLD_LIMIT_MS  1500
-#define LEVEL_LIMIT_MS 10000
 #define LOOK_LIMIT_MS  5000
 #define QUIET_PAUSE_MS 1
 #define LOOK_PAUSE_MS  5
@@ -229,9 +228,7 @@ static bool next_forget(struct capture *t, uint64_t now_ms, struct capture_step 
             ASK(t, ret, t->nodes[t->at], ASK_MS, moment_keep, .name = t->name, .let_go = 1);
             return true;
         }
-    /* A cluster that was just started or upgraded needs a moment to raise its feature level. */
-    unsigned limit = t->err == -ERR_FORMAT ? LEVEL_LIMIT_MS : CAPTURE_MS;
-    if (is_final(t->err) || now_ms - t->began >= limit) {
+    if (is_final(t->err) || now_ms - t->began >= CAPTURE_MS) {
         *ret = (struct capture_step){.what = CAPTURE_FAILED, .err = t->err, .msg = t->why};
         return true;
     }
@@ -344,10 +341,6 @@ static void on_refusal(struct capture *t, int err)
     (void)refusal_set(&why, err, t->groups[t->at].leader, BYTES_NONE);
     if (err == -ERR_DENIED)
         give_up(t, err, "only an administrator may read a whole cluster: use admin.conf");
-    else if (err == -ERR_FORMAT)
-        give_up(t, err,
-                "a backup needs a higher feature level: in a new cluster, try again in 10 seconds; "
-                "otherwise start or upgrade what raftfsctl status names");
     else if (err == -ERR_BUSY)
         give_up(t, err, "another backup is starting, or too many are running: try again later");
     else

@@ -157,10 +157,6 @@ int backup_dir_lock(struct backup_dir *s, struct errmsg *msg)
         return fail(s, LOCK, msg);
     if (flock(s->lock, LOCK_EX | LOCK_NB) < 0)
         return errno == EWOULDBLOCK ? is_locked(s, msg) : fail(s, LOCK, msg);
-    /* Older releases lock the directory itself, or nothing where that is unsupported, as on NFS. */
-    if (flock(s->fd, LOCK_EX | LOCK_NB) < 0 && errno == EWOULDBLOCK)
-        return errmsg_set(msg, -ERR_LOCKED,
-                          "%s: an older raftfsctl is adding or removing backups there", s->dir);
     /* Best effort: on a full disk the holder stays anonymous, and can still prune backups. */
     if (ftruncate(s->lock, 0) == 0)
         (void)dprintf(s->lock, "process %d on %s", getpid(), g_get_host_name());

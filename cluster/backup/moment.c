@@ -2,7 +2,6 @@
 #include "cluster/backup/moment.h"
 #include "cluster/backup/capture.h"
 #include "cluster/base/clock.h"
-#include "cluster/base/level.h"
 #include "cluster/base/periodic.h"
 #include "cluster/base/text/refusal.h"
 #include "cluster/client/query.h"

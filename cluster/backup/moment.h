@@ -11,7 +11,7 @@
  * lost it, and the other replicas are read instead. Nodes whose disks fill up meanwhile give it up;
  * when no replica has some part any more, moment_read says so, and another moment must be taken.
  *
- * Administrators only (raftfs.conf(5), admin.conf), and every node must speak LEVEL_5.
+ * Administrators only (raftfs.conf(5), admin.conf).
  *
  * Threads: several may read one moment at the same time. The client outlives it.
  */
@@ -33,15 +33,14 @@ struct moment_row {
     bool is_lost; /* no replica could read its value; it has none, and its version may be 0 */
 };
 
-/* As `since`, from LEVEL_7 on: the rows are those of a KV_SCAN_BODIES. */
+/* As `since`: the rows are those of a KV_SCAN_BODIES. */
 #define BODY_NAMES UINT64_MAX
 
 /* Takes one; after half a minute at most it says why it cannot. cancel ends this and each moment_read
  * early with -ERR_CANCELED; it outlives the moment and may be NULL. All errors have a text:
- * -ERR_DENIED: not an administrator; -ERR_FORMAT: not all nodes and mounts are new enough;
- * -ERR_UNREACHABLE: some group has no leader, or none that lasts; -ERR_MOVING: shards move between
- * groups all the time; -ERR_BUSY: another moment is being taken, or transactions do not end;
- * -ERR_NO_SPACE: the nodes' disks are filling up fast. */
+ * -ERR_DENIED: not an administrator; -ERR_UNREACHABLE: some group has no leader, or none that lasts;
+ * -ERR_MOVING: shards move between groups all the time; -ERR_BUSY: another moment is being taken, or
+ * transactions do not end; -ERR_NO_SPACE: the nodes' disks are filling up fast. */
 NODISCARD int moment_take(struct client *c, struct client_cancel *cancel, struct moment **ret,
                           struct errmsg *msg);
 /* The nodes forget it. */

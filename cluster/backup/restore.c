@@ -6,7 +6,6 @@
 #include "cluster/backup/copy_queue.h"
 #include "cluster/backup/pace.h"
 #include "cluster/base/codec.h"
-#include "cluster/base/level.h"
 #include "cluster/base/proto/restoring.h"
 
 #define TXNS        8 /* under way at a time: enough for a disk, and little memory */
@@ -475,13 +474,15 @@ static int check_fits(struct client *c, const struct backup_head *h,
             "the backup is of a cluster with %u shards, this one has %u: make a new one "
             "with raftfsctl init --shards %u",
             h->shards, client_shards(c), h->shards);
-    /* A new cluster is at the newest level after some seconds. */
-    while (client_level(c) < MAX(h->level, LEVEL_5)) {
+    /* No program may meet rows that are too new for it. A new cluster is at the newest level after
+     * some seconds. */
+    while (client_level(c) < h->level) {
         if (clock_mono_ns() > until)
             return errmsg_set(
                 msg, -ERR_FORMAT,
-                "the cluster's feature level is %u, the backup needs %u: upgrade its nodes",
-                client_level(c), MAX(h->level, LEVEL_5));
+                "the cluster's feature level is %u, the backup needs %u; raftfsctl upgrade shows "
+                "what keeps it from rising",
+                client_level(c), h->level);
         int err = client_probe(c, o->timeout_ms, msg);
         if (err < 0)
             return err;

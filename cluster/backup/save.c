@@ -7,7 +7,6 @@
 #include "cluster/backup/pace.h"
 #include "cluster/backup/snapshot_source.h"
 #include "cluster/base/codec.h"
-#include "cluster/base/level.h"
 #include "cluster/base/proto/restoring.h"
 #include "cluster/base/rng.h"
 
@@ -89,7 +88,7 @@ static int open_source(struct save *s, struct backup_head *h, struct errmsg *msg
 {
     const struct snapshot_info *snapshot = s->o->snapshot;
     if (snapshot) {
-        h->level = MAX(client_level(s->client), LEVEL_6);
+        h->level = client_level(s->client);
         h->time_ns = snapshot->time;
         h->shards = client_shards(s->client);
         return snapshot_source_counters(s->client, snapshot, h->counter, msg);
@@ -111,7 +110,7 @@ static int find_sharing(struct save *s, struct backup_head *h, struct errmsg *ms
     int err = 0;
     for (unsigned i = 0; i < h->shards && err == 0; i++) {
         struct cursor c = {.shard = i};
-        if (head_has(h, i) && h->level >= LEVEL_7)
+        if (head_has(h, i))
             err = read_page(s, &c, BODY_NAMES, msg);
         h->shares[i] = head_has(h, i) ? c.n > 0 : h->base && s->o->base->shares[i];
         cursor_finish(&c);

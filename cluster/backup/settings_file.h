@@ -5,7 +5,7 @@
  *   "raftfsST", u64 id of the backup, u32 count, for each record u32 length and name, u32 length and value;
  *   u32 CRC32C of all before. Numbers are little endian.
  *
- * The id says which backup the file belongs to, so that backup may be renamed. Older programs ignore the file.
+ * The id says which backup the file belongs to, so that backup may be renamed.
  */
 #pragma once
 

@@ -19,11 +19,10 @@
  * `since`; the others are in the backups below. So a key that is missing was deleted.
  *
  * A copy's source is a row of the same stream. A value is never left out if the key is a copy in the
- * backup below. Format 2 is written only if some shard `shares`, so older programs can read all other
- * backups.
+ * backup below. Format 2 is written only if some shard `shares`.
  *
  * A backup *with gaps* has lost rows: keys whose values the cluster could not read. Its end section has the
- * kind 'G'. So older programs take it for truncated, and for damaged at each lost row, which ends its section.
+ * kind 'G'. A lost row ends its section.
  *
  * Rows come in the order of their keys, so several streams can be read side by side (chain.h).
  */

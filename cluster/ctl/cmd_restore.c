@@ -42,6 +42,9 @@ static void tell(void *ctx, const struct restore_progress *p)
 
 /* --- settings ---------------------------------------------------------------------------------- */
 
+/* The cluster of a backup whose head has a lower level had neither settings nor a snapshot schedule. */
+#define FIRST_LEVEL_WITH_SETTINGS 6
+
 /* A damaged file may have said `jobs off`, so it is not passed over unasked. */
 static int load_settings(struct restore_cmd *c, const struct given *g, const char *name,
                          struct arena *a)
@@ -50,7 +53,7 @@ static int load_settings(struct restore_cmd *c, const struct given *g, const cha
     struct errmsg msg = {""};
     int err =
         c->dir ? settings_file_read(c->dir, name, h->id, a, &c->settings, &msg) : -ERR_NOT_FOUND;
-    c->lacks_settings = err < 0 && h->level >= LEVEL_6;
+    c->lacks_settings = err < 0 && h->level >= FIRST_LEVEL_WITH_SETTINGS;
     if (err == 0 || err == -ERR_NOT_FOUND)
         return CTL_OK;
     (void)ctl_error("restore: %s; %s", msg.text,

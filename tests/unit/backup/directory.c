@@ -1,6 +1,4 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include <fcntl.h>
-#include <sys/file.h>
 #include <unistd.h>
 #include "tests/unit/backup/made.h"
 
@@ -55,21 +53,6 @@ TEST(two_do_not_write_to_a_directory_at_once)
     T_ERR(ERR_LOCKED, backup_dir_lock(other, &msg));
     g_autofree char *process = g_strdup_printf("process %d on ", getpid());
     T_CONTAINS(msg.text, process);
-}
-
-/* An older raftfsctl locks the directory, and writes to a file of the same name. */
-TEST(an_older_program_and_this_one_do_not_write_to_a_directory_at_once)
-{
-    const char *dir = t_tmpdir();
-    struct errmsg msg = {""};
-    struct backup_dir *s = open_backups(dir), *CLEANUP(backup_dir_close) next = open_backups(dir);
-    int older = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    T_OK(backup_dir_lock(s, &msg));
-    assert_int_equal(flock(older, LOCK_EX | LOCK_NB), -1);
-    backup_dir_close(s);
-    assert_int_equal(flock(older, LOCK_EX | LOCK_NB), 0);
-    T_ERR(ERR_LOCKED, backup_dir_lock(next, &msg));
-    close(older);
 }
 
 /* Else a base would be removed on which a new backup builds, or one would build on what is gone. */

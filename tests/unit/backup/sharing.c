@@ -23,6 +23,7 @@ static struct model {
     uint64_t counter[FAKE_SHARDS], bodies, time;
     struct rng rng;
     const char *dir;
+    bool hides_sharing; /* as from a backup in format 1 of a cluster with clones */
 } m;
 
 static struct bytes key_of(unsigned shard, unsigned i, struct arena *a)
@@ -84,7 +85,8 @@ int moment_read(struct moment *moment, unsigned shard, uint64_t since, struct by
     for (; i < KEYS && n < most; i++) {
         const struct block *b = &m.blocks[shard][i];
         struct moment_row row = {key_of(shard, i, a), b->version};
-        if (b->body == 0 || bytes_cmp(row.key, after) <= 0)
+        if (b->body == 0 || bytes_cmp(row.key, after) <= 0 ||
+            (since == BODY_NAMES && m.hides_sharing))
             continue;
         if (since == BODY_NAMES)
             row.value = arena_copy(a, bytes_of(&b->body, sizeof(b->body)));
@@ -170,7 +172,7 @@ static struct backup_dir *open_backups(void)
 }
 
 /* Builds on the newest one, and is given so many of its files. Returns the bytes of its values. */
-static uint64_t back_up_with(unsigned level, unsigned files)
+static uint64_t back_up_with(unsigned files)
 {
     struct backup_dir *CLEANUP(backup_dir_close) s = open_backups();
     struct fake_cluster *k = fake_cluster_create();
@@ -181,7 +183,6 @@ static uint64_t back_up_with(unsigned level, unsigned files)
     struct backup_head h;
     g_autofree char *name = NULL;
     int fd;
-    fake_level(k, level);
     T_OK(backup_dir_lock(s, &msg));
     const struct backup_file *f = backup_dir_newest(s, NULL, 0);
     const struct save_options o = {.base = f ? &f->head : NULL, .base_paths = paths};
@@ -198,7 +199,7 @@ static uint64_t back_up_with(unsigned level, unsigned files)
 
 static uint64_t back_up(void)
 {
-    return back_up_with(LEVEL_7, CHAIN_MAX);
+    return back_up_with(CHAIN_MAX);
 }
 
 static struct chain *open_chain(void)
@@ -287,7 +288,7 @@ TEST(a_clone_outlives_its_source_also_if_the_base_is_out_of_reach)
         set_block(0, 0, ++m.bodies);
         (void)back_up();
         clone_blocks(1, 5 * BLOCKS, BLOCKS, BLOCKS); /* of a hole */
-        assert_int_equal(back_up_with(LEVEL_7, files), BLOCK * BLOCKS * (files < 2 ? 2U : 1U));
+        assert_int_equal(back_up_with(files), BLOCK * BLOCKS * (files < 2 ? 2U : 1U));
         assert_int_equal(restore(false), distinct_bytes());
     }
 }
@@ -302,14 +303,32 @@ TEST(a_clone_does_not_get_a_block_that_its_source_got_later)
     (void)restore(false);
 }
 
-TEST(a_backup_at_level_6_has_clones_in_full_and_can_be_built_on)
+TEST(a_backup_that_has_clones_in_full_can_be_built_on)
 {
     begin();
     clone_blocks(1, BLOCKS, 0, BLOCKS);
-    assert_int_equal(back_up_with(LEVEL_6, 0), distinct_bytes() + BLOCKS * BLOCK);
+    m.hides_sharing = true;
+    assert_int_equal(back_up(), distinct_bytes() + BLOCKS * BLOCK);
+    m.hides_sharing = false;
     set_block(1, KEYS - 1, ++m.bodies);
     assert_int_equal(back_up(), BLOCK);
     assert_int_equal(restore(false), distinct_bytes());
+}
+
+TEST(a_backup_is_not_restored_into_a_cluster_of_a_lower_level)
+{
+    struct fake_cluster *k = fake_cluster_create();
+    struct client *c = fake_client_create(k);
+    struct restore_progress p;
+    struct errmsg msg = {""};
+    begin();
+    (void)back_up();
+    struct chain *CLEANUP(chain_destroy) chain = open_chain();
+    fake_level(k, LEVEL_OLDEST);
+    T_ERR(ERR_FORMAT, restore_run(c, chain, &(struct restore_options){0}, &p, &msg));
+    assert_int_equal(p.bytes, 0);
+    client_destroy(c);
+    fake_cluster_destroy(k);
 }
 
 TEST(each_backup_of_a_random_chain_restores_with_all_sharing)
