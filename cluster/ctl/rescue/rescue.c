@@ -451,8 +451,6 @@ static int settle_snapshots(struct rescuer *r)
     g_autofree struct snapshot_catalog *catalog = g_new0(struct snapshot_catalog, 1);
     kv_snapshot_catalog(g0->kv, catalog);
     uint64_t used = MAX(catalog->next - 1, highest_mark(r));
-    if (used == 0) /* the cluster may be below LEVEL_6 */
-        return 0;
     int err = RUN(g0, KV_CMD_SNAPSHOT, snapshot_change, .op = SNAPSHOT_OP_SKIP,
                   .number = used + SNAPSHOTS_AHEAD);
     r->report->snapshots = catalog->n;
