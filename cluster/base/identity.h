@@ -21,7 +21,7 @@
  *
  * DIR/incarnation holds what the first start drew: 16 hex digits, a blank, 8 hex digits of a
  * checksum, and a newline. If it is valid, it overrides DIR/identity, which an administrator may
- * overwrite by copying the unused directory again. Releases up to 0.4.0 read only DIR/identity.
+ * overwrite by copying the unused directory again. Each start copies it to DIR/identity, so either file has it.
  *
  * DIR/lock is held with flock(2) as long as a raftfsd runs on the directory.
  *

@@ -11,7 +11,7 @@
 
 /* Groups besides group 0, ever (a gid is not used again), and what they are called. Each replica keeps
  * a state store open (a memtable, some files); one NODE_STATUS tells of all. An administrator may create
- * GROUPS_MANUAL_MAX of them, which is all that programs below LEVEL_7 know; the rest are the planner's. */
+ * GROUPS_MANUAL_MAX of them; the rest are the planner's. */
 #define GROUPS_MAX        128
 #define GROUPS_MANUAL_MAX 64
 #define GID_MAX           65535
@@ -20,8 +20,7 @@
 #define NODES_MAX  64
 #define VOTERS_MAX 9 /* more voters only cost latency */
 #define HOME_MAX   7 /* replicas of a group: while it moves there are others, too */
-/* Group 0 has a replica on every node, and those that do not vote are its learners. Programs below
- * LEVEL_6 cannot read a configuration with more than VOTERS_MAX of them. */
+/* Group 0 has a replica on every node, and those that do not vote are its learners. */
 #define LEARNERS_MAX (NODES_MAX - 1)
 
 /* A key: shard, tag and a 255-byte file name fit four times. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * member.h - what LEVEL_5 adds to the messages about members (msg.def.h), and looking one up.
+ * member.h - constants for the messages about members (msg.def.h), and looking one up.
  *
  * A drained node leads nothing until it is resumed (cluster/node/member/drain.h).
  */

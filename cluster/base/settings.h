@@ -3,7 +3,7 @@
  * settings.h - the settings that `raftfsctl set` changes on all nodes at once: their names, values
  * and defaults. Pure; any thread.
  *
- * A setting is the record SETTING_RECORDS + name of group 0, from LEVEL_8 on. Its value is the text
+ * A setting is the record SETTING_RECORDS + name of group 0. Its value is the text
  * that an administrator would type. It overrides the key of the same name in a node's file.
  * Nodes read settings with cluster/node/member/settings.h, and raftfsctl with
  * cluster/survey/setting_list.h.

@@ -3,7 +3,6 @@
 
 #include <pwd.h>
 #include "cluster/activity/report.h"
-#include "cluster/base/level.h"
 
 #define PROBE_MS     3000
 #define MOUNT_PREFIX "raftfs "
@@ -34,21 +33,16 @@ void activity_view_destroy(struct activity_view *v)
 
 bool activity_view_ask(struct activity_view *v, unsigned type, struct bytes body, unsigned answer)
 {
-    bool denied = false, refused = false;
+    bool denied = false;
 
     v->n_nodes = each_ask(v->client, type, body, answer, v->timeout_ms, v->nodes);
     for (unsigned i = 0; i < v->n_nodes; i++) {
         if (v->nodes[i].error == 0)
             return true;
         denied |= v->nodes[i].error == -ERR_DENIED;
-        refused |= v->nodes[i].body != NULL;
     }
     if (denied)
         (void)ctl_error("%s: only administrators may ask this; use -c admin.conf", v->command);
-    else if (refused && client_level(v->client) < LEVEL_8)
-        (void)ctl_error("%s: this needs feature level 8: upgrade all nodes and mounts first; "
-                        "raftfsctl status names the older ones",
-                        v->command);
     else
         activity_view_warn(v);
     return false;

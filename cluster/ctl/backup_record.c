@@ -3,7 +3,6 @@
 
 #include <string.h>
 #include "cluster/base/clock.h"
-#include "cluster/base/level.h"
 #include "cluster/base/proto/backup_outcome.h"
 #include "cluster/ctl/ctl.h"
 #include "cluster/survey/records.h"
@@ -17,17 +16,16 @@ static uint64_t deadline(void)
     return clock_mono_ns() + LIMIT_S * SECOND_NS;
 }
 
-/* The level may have risen since the client has heard of it, so only the answer tells. */
-static bool is_worth_reporting(struct client *c, int err)
+static bool is_worth_reporting(int err)
 {
-    return err < 0 && err != -ERR_DENIED && client_level(c) >= LEVEL_6;
+    return err < 0 && err != -ERR_DENIED;
 }
 
 void backup_record_begin(struct client *c)
 {
     struct enc e CLEANUP(enc_finish) = {0};
     struct errmsg msg;
-    if (client_level(c) < LEVEL_6 || client_new_session(c) < 0)
+    if (client_new_session(c) < 0)
         return;
     enc_u64(&e, clock_wall_ns() / SECOND_NS);
     enc_u64(&e, client_session(c));
@@ -57,7 +55,7 @@ void backup_record_end(struct client *c, bool made, const char *text)
         err = record_put(c, BACKUP_LAST_RECORD, enc_view(&e), deadline_ns, &msg);
     if (err == 0)
         err = record_put(c, BACKUP_BEGUN_RECORD, BYTES_NONE, deadline_ns, &msg);
-    if (is_worth_reporting(c, err))
+    if (is_worth_reporting(err))
         (void)ctl_error("backup: cannot record this attempt for raftfsctl health: %s", msg.text);
 }
 
@@ -70,7 +68,7 @@ void backup_record_clear(struct client *c)
     int err = 0;
     for (size_t i = 0; i < ARRAY_LEN(names) && err == 0; i++)
         err = record_put(c, names[i], BYTES_NONE, deadline_ns, &msg);
-    if (is_worth_reporting(c, err))
+    if (is_worth_reporting(err))
         (void)ctl_error("restore: health may report a backup from before the restore: %s",
                         msg.text);
 }

@@ -3,8 +3,8 @@
  * backup_record.h - records in the cluster that a backup has begun and how it has ended, for health
  * and the metrics (cluster/base/proto/backup_outcome.h).
  *
- * Each call takes some seconds at most. Nothing is recorded below LEVEL_6, or without an
- * administrator's certificate. No error here is a failure of the backup.
+ * Each call takes some seconds at most. Nothing is recorded without an administrator's certificate.
+ * No error here is a failure of the backup.
  */
 #pragma once
 

@@ -3,7 +3,6 @@
 
 #include <string.h>
 #include "cluster/base/clock.h"
-#include "cluster/base/level.h"
 #include "cluster/base/settings.h"
 #include "cluster/client/snapshots.h"
 #include "cluster/ctl/ctl.h"
@@ -35,7 +34,7 @@ int backup_settings_fetch(struct client *c, unsigned timeout_ms, struct arena *a
 {
     struct snapshot_catalog *unused = arena_array(a, 1, sizeof(*unused));
     struct msg_record_list_reply all = {0};
-    int err = client_level(c) < LEVEL_6 ? 0 : snapshots_list(c, timeout_ms, NULL, unused, msg);
+    int err = snapshots_list(c, timeout_ms, NULL, unused, msg);
     if (err == 0)
         err = record_list_ask_leader(c, deadline_after(timeout_ms), a, &all, msg);
     if (err < 0)

@@ -7,7 +7,7 @@
 
 #include "cluster/backup/settings_file.h"
 
-/* *ret lives in the arena. A cluster below LEVEL_6 has none. */
+/* *ret lives in the arena. */
 NODISCARD int backup_settings_fetch(struct client *c, unsigned timeout_ms, struct arena *a,
                                     struct saved_settings *ret, struct errmsg *msg);
 

@@ -8,7 +8,6 @@
 #include "cluster/backup/verified.h"
 #include "cluster/backup/verify.h"
 #include "cluster/base/clock.h"
-#include "cluster/base/level.h"
 #include "cluster/base/text/duration.h"
 #include "cluster/base/text/json.h"
 #include "cluster/base/text/key_text.h"
@@ -281,9 +280,6 @@ static int show_status(struct ctl *ctl, const struct backup_args *g)
     struct survey s;
     if (!c)
         return CTL_FAILED;
-    if (client_level(c) < LEVEL_6)
-        return ctl_error("backup status: a cluster records its backups from feature level 6 on; "
-                         "use raftfsctl backup list DIR");
     survey_take(c, ctl_survey_ms(ctl), &s);
     survey_judge(&s, findings);
     const bool has_leader = s.leader != NULL;

@@ -326,8 +326,7 @@ static const struct known_cert *tell_revoked(struct ctl *ctl, const char *dir, G
     if (!c)
         return NULL;
     const uint64_t timeout_ms = ctl->timeout_s * UINT64_C(1000);
-    const int err = known_certs_sync(all, c, clock_deadline(timeout_ms), &msg);
-    if (err < 0 && err != -ERR_FORMAT)
+    if (known_certs_sync(all, c, clock_deadline(timeout_ms), &msg) < 0)
         return ctl_error("cert %s %s: %s", verb, which, msg.text), NULL;
     if (replaces && client_tls(c))
         (void)forget_new_key(all, tls_ctx_self(client_tls(c))->key);
@@ -337,8 +336,6 @@ static const struct known_cert *tell_revoked(struct ctl *ctl, const char *dir, G
     const struct known_cert *cert = choose(all, dir, which);
     if (!cert && replaces) /* the caller's own key may be the revoked one */
         (void)ctl_error("revoke a thief's with `-c %s`, and then repeat this command", ctl->conf);
-    if (!cert && err < 0)
-        (void)ctl_error("%s", msg.text);
     g_autofree char *users = cert && !replaces ? lockout_describe_users(c, cert) : NULL;
     if (cert && known_cert_revoke(c, &cert->is.who, clock_deadline(timeout_ms), &msg) < 0)
         return ctl_error("cert %s %s: %s", verb, which, msg.text), NULL;

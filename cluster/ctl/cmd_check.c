@@ -17,8 +17,7 @@
 /* What a node that is still hashing has said. */
 struct progress_report {
     bool exists;
-    bool is_detailed; /* it tells more than its rows, which older nodes do not */
-    bool is_search;   /* for the keys that differ */
+    bool is_search; /* for the keys that differ */
     unsigned shard;
     uint64_t rows, bytes;
 };
@@ -40,11 +39,10 @@ static void note_progress(struct check *k, const struct msg_check_ask *question,
         return;
     k->slowest = (struct progress_report){
         .exists = true,
-        .is_detailed = answer->n_pieces == 1 && answer->pieces[0].at.n == 2,
         .is_search = question->lo.n > 0,
         .rows = answer->hashed,
     };
-    if (k->slowest.is_detailed) {
+    if (answer->n_pieces == 1 && answer->pieces[0].at.n == 2) {
         k->slowest.shard = get_be16(answer->pieces[0].at.p);
         k->slowest.bytes = answer->pieces[0].bytes;
     }
@@ -54,12 +52,10 @@ static void show_progress(struct check *k)
 {
     const struct progress_report *p = &k->slowest;
     const unsigned shards = client_shards(k->client);
-    g_autofree char *rows = g_strdup_printf("%" PRIu64 " rows", p->rows);
     if (p->is_search)
         shard_meter_show(&k->meter, shards, shards, 0, "searching for the keys that differ");
     else
-        shard_meter_show(&k->meter, MIN(p->shard, shards), shards, p->bytes,
-                          p->is_detailed ? NULL : rows);
+        shard_meter_show(&k->meter, MIN(p->shard, shards), shards, p->bytes, NULL);
 }
 
 /* --- asking ----------------------------------------------------------------------------------- */
@@ -80,7 +76,7 @@ static int ask_node(const struct check *k, uint32_t node, unsigned type, const s
         return 0;
     }
     if (got != MSG_status || dec_status(buf_bytes(body), &a, &refusal) < 0)
-        return errmsg_set(msg, -ERR_INVALID, "its version is too old for this request");
+        return errmsg_set(msg, -ERR_INVALID, "its reply is invalid");
     *ret_leader = refusal.leader;
     return refusal_set(msg, refusal.status, node, refusal.detail);
 }

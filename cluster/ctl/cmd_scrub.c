@@ -58,8 +58,7 @@ static int look_again(const struct ctl *ctl, struct client *c, struct look *l, s
 {
     const uint64_t deadline_ns = deadline_of(ctl);
     int err;
-    while ((err = look_once(c, deadline_ns, l, msg)) < 0 && err != -ERR_INVALID &&
-           clock_mono_ns() < deadline_ns)
+    while ((err = look_once(c, deadline_ns, l, msg)) < 0 && clock_mono_ns() < deadline_ns)
         g_usleep(POLL_US);
     return err;
 }
@@ -208,8 +207,6 @@ int cmd_scrub(struct ctl *ctl, const struct ctl_command *self, int argc, char **
         err = start(ctl, client, &l, &msg);
     if (err == 0 && !only_show && !no_wait)
         err = wait_for_end(ctl, client, &l, as_json, &msg);
-    if (err == -ERR_INVALID)
-        return ctl_error("scrub: %s; all nodes and mounts must be upgraded first", msg.text);
     if (err < 0)
         return ctl_error("scrub: %s", msg.text);
     int status = show(ctl, client, &l, as_json);

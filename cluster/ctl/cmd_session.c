@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <string.h>
 #include "cluster/base/clock.h"
-#include "cluster/base/level.h"
 #include "cluster/base/text/key_text.h"
 #include "cluster/base/text/refusal.h"
 #include "cluster/ctl/commands.h"
@@ -99,10 +98,6 @@ static int end(struct client *c, uint64_t id, uint64_t deadline_ns, struct errms
     const struct msg_session_evict m = {id};
     struct msg_session_reply reply;
     struct buf *b = NULL;
-    if (client_level(c) < LEVEL_5)
-        return errmsg_set(
-            msg, -ERR_FORMAT,
-            "upgrade all nodes and mounts first; raftfsctl status names the older ones");
     enc_session_evict(&e, &m);
     int err =
         members_get(c, MSG_session_evict, enc_view(&e), MSG_session_reply, deadline_ns, &b, msg);

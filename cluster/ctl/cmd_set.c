@@ -20,7 +20,7 @@ struct report {
         const char *text;
     } files[NODES_MAX]; /* those that differ from the default */
     unsigned n_files;
-    unsigned n_standard, n_older; /* the other nodes that answer */
+    unsigned n_standard; /* the other nodes that answer */
 };
 
 static uint64_t deadline_of(const struct ctl *ctl)
@@ -49,9 +49,8 @@ static struct report report_of(enum setting key, struct bytes stored, const stru
     for (const struct answer *n = nodes->all; n < nodes->all + nodes->n; n++) {
         if (n->error < 0)
             continue;
-        if (!setting_in_file(&n->reply, key, &value))
-            r.n_older++;
-        else if (value == setting_default(key))
+        value = setting_in_file(&n->reply, key);
+        if (value == setting_default(key))
             r.n_standard++;
         else
             r.files[r.n_files++] = (struct file_value){n->node, text_of(a, key, value)};
@@ -59,15 +58,13 @@ static struct report report_of(enum setting key, struct bytes stored, const stru
     return r;
 }
 
-/* NULL: the nodes differ, or older ones do not tell. */
+/* NULL: the nodes differ. */
 static const char *value_in_force(const struct report *r)
 {
     if (r->stored && !r->invalid)
         return r->stored;
     if (r->invalid && r->key == SETTING_JOBS)
         return "off";
-    if (r->n_older > 0)
-        return NULL;
     const char *value = r->n_standard > 0 || r->n_files == 0 ? r->standard : r->files[0].text;
     for (unsigned i = 0; i < r->n_files; i++)
         if (!g_str_equal(r->files[i].text, value))
@@ -92,7 +89,7 @@ static void print_file_values(const struct report *r, bool with_values)
 static void print_line(const struct report *r)
 {
     const char *value = value_in_force(r);
-    printf("%s %s (", setting_name(r->key), value ? value : r->n_older ? "unknown" : "varies");
+    printf("%s %s (", setting_name(r->key), value ? value : "varies");
     if (r->invalid) {
         printf("the stored value \"%s\" is invalid", r->stored);
     } else if (r->stored && r->n_files == 0) {
@@ -100,8 +97,6 @@ static void print_line(const struct report *r)
     } else if (r->stored) {
         printf("overrides ");
         print_file_values(r, true);
-    } else if (r->n_older > 0) {
-        printf("older nodes do not report it");
     } else if (r->n_files == 0) {
         printf("the default");
     } else {

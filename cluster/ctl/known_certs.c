@@ -2,7 +2,6 @@
 #include "cluster/ctl/known_certs.h"
 
 #include "cluster/base/clock.h"
-#include "cluster/base/level.h"
 #include "cluster/setup/cluster_cert.h"
 #include "cluster/setup/cluster_files.h"
 #include "cluster/survey/each.h"
@@ -115,9 +114,6 @@ int known_certs_sync(GArray *all, struct client *c, uint64_t deadline_ns, struct
 {
     uint64_t after = 0;
     int more = 1;
-    if (client_level(c) < LEVEL_9)
-        return errmsg_set(msg, -ERR_FORMAT,
-                          "the cluster lists certificates only from feature level 9 on");
     while (more > 0)
         more = fetch_page(all, c, &after, deadline_ns, msg);
     if (more == 0 && register_files(all, c, deadline_ns, msg) < 0)

@@ -25,8 +25,7 @@ struct known_cert *known_certs_find(const GArray *all, uint64_t key); /* NULL: u
 /* Adds one that the cluster has reported, unless it is known or invalid. */
 void known_certs_add(GArray *all, const struct client_cert *cert);
 
-/* Adds the cluster's list, and registers the files that it lacks; a failure of the latter is only printed.
- * -ERR_FORMAT: the cluster has no list yet. */
+/* Adds the cluster's list, and registers the files that it lacks; a failure of the latter is only printed. */
 NODISCARD int known_certs_sync(GArray *all, struct client *c, uint64_t deadline_ns,
                                struct errmsg *msg);
 /* The same for commands that work offline: it gives up at once if no node runs, and else after a few seconds. */

@@ -3,7 +3,6 @@
 
 #include <stdio.h>
 #include "cluster/base/clock.h"
-#include "cluster/base/level.h"
 #include "cluster/base/search.h"
 #include "cluster/ctl/cert_name.h"
 #include "cluster/setup/machine_key.h"
@@ -42,7 +41,7 @@ static bool remains(const struct lockout *l, uint32_t node)
     return member_roles(&l->now.members.reply, node) != 0 && !leaves(l, node);
 }
 
-/* False: the node has never run, or only with an older program. */
+/* False: the node has never reported its keys. */
 static bool reported(struct lockout *l, uint32_t node, struct msg_held_keys *ret)
 {
     g_autofree char *name = g_strdup_printf(HELD_KEYS_RECORD, node);
@@ -55,7 +54,7 @@ static int look(struct lockout *l, struct errmsg *msg)
     struct node_cmd *c = l->cmd;
     const uint64_t deadline_ns = next_deadline(l);
     int err = node_look(c, &l->now, msg);
-    if (err == 0 && client_level(c->client) >= LEVEL_9)
+    if (err == 0)
         err = known_certs_sync(l->certs, c->client, deadline_ns, msg);
     for (unsigned i = 0; i < c->removed.n && err == 0; i++) {
         struct msg_held_keys held;
@@ -171,7 +170,7 @@ static const char *mounts_using(struct lockout *l, const struct known_cert *cert
 
 static bool can_revoke(const struct lockout *l)
 {
-    return client_tls(l->cmd->client) && client_level(l->cmd->client) >= LEVEL_5;
+    return client_tls(l->cmd->client) != NULL;
 }
 
 struct lockout *lockout_create(struct node_cmd *c)

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/ctl/newcomer.h"
 
-#include "cluster/base/level.h"
 #include "cluster/base/placement/placement.h"
 
 static bool is_on_machine(const struct homes *now, const struct member *m, const char *address)
@@ -50,7 +49,7 @@ int newcomer_zone(const struct homes *now, const struct cluster_init_node *node,
     if (!*zone && !node->disk && !shares && !g_str_equal(n.zone, n.host))
         return 0;
     const char *of_machine = n.zone[0] ? n.zone : n.host, *name = *zone ? *zone : of_machine;
-    const bool neighbor_joins = now->level >= LEVEL_8 && g_str_equal(name, n.host);
+    const bool neighbor_joins = g_str_equal(name, n.host);
     if (n.enough_hosts && n.without_zone != 0 && !neighbor_joins && leaving == 0)
         return errmsg_set(
             msg, -ERR_CONFIG,

@@ -27,7 +27,7 @@ static void copy_members_keys(struct node_cmd *c, uint32_t leader, struct cluste
         min_uid = MAX(min_uid, status_counter(&a->reply, "job_min_uid", JOB_MIN_UID_DEFAULT));
     }
     if (best)
-        (void)setting_in_file(&best->reply, SETTING_HEAL_AFTER, &o->heal_after_s);
+        o->heal_after_s = setting_in_file(&best->reply, SETTING_HEAL_AFTER);
     o->job_min_uid = min_uid == JOB_MIN_UID_DEFAULT ? 0 : (uint32_t)MIN(min_uid, UINT32_MAX);
     g_autofree char *conf = g_strdup_printf("%s/n%u.conf", o->dir, o->node.id);
     if (o->job_min_uid && !g_file_test(conf, G_FILE_TEST_EXISTS))

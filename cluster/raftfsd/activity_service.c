@@ -3,7 +3,6 @@
 
 #include "cluster/activity/activity.h"
 #include "cluster/activity/collector.h"
-#include "cluster/base/level.h"
 #include "cluster/base/periodic.h"
 #include "cluster/node/member/settings.h"
 
@@ -28,7 +27,7 @@ static void follow_setting(void *service)
 {
     struct activity_service *s = service;
 
-    if (s->conf->ca && node_level(s->node) >= LEVEL_8)
+    if (s->conf->ca)
         collector_set_keep(s->collector, node_setting(s->node, SETTING_REMOVED_KEEP),
                            settings_are_known(s->node));
 }
@@ -104,9 +103,7 @@ bool activity_service_serve(struct activity_service *s, struct net_conn *c,
         return false;
     struct reply *r = g_new(struct reply, 1);
     *r = (struct reply){.s = s, .conn_token = node_conn_token(s->node, c), .id = id};
-    if (node_level(s->node) < LEVEL_8)
-        send_status(r, -ERR_BUSY, 0);
-    else if (type == MSG_activity_report)
+    if (type == MSG_activity_report)
         serve_report(r, from, body);
     else if (type == MSG_activity_top)
         serve_top(r);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* answers.h - what each node says of itself and its replicas (READINESS, or else NODE_STATUS). */
+/* answers.h - what each node says of itself and its replicas (READINESS). */
 #pragma once
 
 #include "cluster/client/client.h"
@@ -10,7 +10,6 @@ struct answer {
     int error;
     struct errmsg msg;                  /* with an error: why, without the node's name */
     struct msg_node_status_reply reply; /* empty with an error */
-    bool has_readiness;                 /* an older node has not */
     struct msg_readiness_reply readiness;
     struct arena arena;                 /* of what is in the reply */
     struct buf *buf;

@@ -3,7 +3,6 @@
 
 #include <inttypes.h>
 #include "cluster/base/text/key_text.h"
-#include "cluster/base/level.h"
 #include "cluster/survey/members.h"
 #include "cluster/survey/health/unready.h"
 
@@ -40,8 +39,7 @@ struct balance_status *balance_status_of_node(struct client *c, uint32_t node, u
     CLEANUP(buf_unref) struct buf *body = NULL;
     unsigned type = 0;
     enc_capacity(&e, &(struct msg_capacity){0});
-    if (client_level(c) < LEVEL_7 ||
-        client_ask_node(c, node, MSG_capacity, enc_view(&e), timeout_ms, &type, &body) < 0 ||
+    if (client_ask_node(c, node, MSG_capacity, enc_view(&e), timeout_ms, &type, &body) < 0 ||
         type != MSG_capacity_reply)
         return NULL;
     return from_body(body);
@@ -52,10 +50,6 @@ int balance_status_ask(struct client *c, bool hurry, uint64_t deadline_ns,
 {
     CLEANUP(enc_finish) struct enc e = {0};
     CLEANUP(buf_unref) struct buf *body = NULL;
-    if (client_level(c) < LEVEL_7) {
-        g_free(TAKE(*s));
-        return 0;
-    }
     enc_capacity(&e, &(struct msg_capacity){.hurry = hurry});
     int err =
         members_get(c, MSG_capacity, enc_view(&e), MSG_capacity_reply, deadline_ns, &body, msg);

@@ -23,10 +23,10 @@ struct balance_status {
 
 /* Pure. NULL: the reply contradicts itself. */
 struct balance_status *balance_status_create(const struct msg_capacity_reply *m);
-/* Asks this leader. NULL: no answer, or the cluster is below LEVEL_7. */
+/* Asks this leader. NULL: no answer. */
 struct balance_status *balance_status_of_node(struct client *c, uint32_t node, unsigned timeout_ms);
-/* Finds the leader, and replaces *s; by NULL if the cluster is below LEVEL_7. hurry: starts the planner,
- * which takes an administrator. Errors of members_get. */
+/* Finds the leader, and replaces *s. hurry: starts the planner, which takes an administrator.
+ * Errors of members_get. */
 NODISCARD int balance_status_ask(struct client *c, bool hurry, uint64_t deadline_ns,
                                  struct balance_status **s, struct errmsg *msg);
 

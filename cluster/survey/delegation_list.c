@@ -2,7 +2,6 @@
 #include "cluster/survey/delegation_list.h"
 
 #include <inttypes.h>
-#include "cluster/base/level.h"
 #include "cluster/client/query.h"
 
 /* Any client may call itself anything, and people read this on terminals. */
@@ -82,7 +81,7 @@ void delegation_list_ask(struct delegation_list *l, struct client *c, uint32_t n
                      delegation_list_reply, &a, &reply, NULL) < 0)
         return;
     delegation_list_add(l, &reply);
-    if (others_wait(&reply) && client_level(c) >= LEVEL_7 &&
+    if (others_wait(&reply) &&
         CLIENT_QUERY(c, node, timeout_ms, held_up_list, &(struct msg_held_up_list){0},
                      held_up_list_reply, &a, &held_up, NULL) == 0)
         delegation_list_add_held_up(l, &held_up);

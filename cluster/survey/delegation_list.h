@@ -22,7 +22,7 @@ struct delegation_list {
 
 void delegation_list_add(struct delegation_list *l, const struct msg_delegation_list_reply *m);
 void delegation_list_add_held_up(struct delegation_list *l, const struct msg_held_up_list_reply *m);
-/* Adds what one node says; nothing if it does not answer, or is too old. */
+/* Adds what one node says; nothing if it does not answer. */
 void delegation_list_ask(struct delegation_list *l, struct client *c, uint32_t node,
                          unsigned timeout_ms);
 void delegation_list_finish(struct delegation_list *l);

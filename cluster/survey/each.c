@@ -8,7 +8,8 @@
 struct asking {
     struct each *ret;
     struct client *client;
-    const struct each_question *question;
+    unsigned type, answer;
+    struct bytes body;
     unsigned timeout_ms;
     pthread_t thread;
     bool started;
@@ -39,15 +40,11 @@ static void *ask_one(void *arg)
 {
     struct asking *a = arg;
     struct each *e = a->ret;
-    for (const struct each_question *q = a->question; q; q = q->otherwise) {
-        buf_unref(e->body);
-        *e = (struct each){.node = e->node};
-        e->error = client_ask_node_msg(a->client, e->node, q->type, q->body, a->timeout_ms,
-                                       &e->type, &e->body, &e->msg);
-        if (e->error || e->type == q->answer)
-            break;
-        e->error = refused(e, e->type);
-    }
+    unsigned type = 0;
+    e->error = client_ask_node_msg(a->client, e->node, a->type, a->body, a->timeout_ms, &type,
+                                   &e->body, &e->msg);
+    if (e->error == 0 && type != a->answer)
+        e->error = refused(e, type);
     if (e->error && !e->msg.text[0])
         (void)errmsg_set(&e->msg, e->error, "%s", err_text(e->error));
     if (e->error)
@@ -64,19 +61,13 @@ static int by_id(const void *a, const void *b)
 unsigned each_ask(struct client *c, unsigned type, struct bytes body, unsigned answer,
                   unsigned timeout_ms, struct each ret[NODES_MAX])
 {
-    return each_ask_question(c, &(struct each_question){type, body, answer}, timeout_ms, ret);
-}
-
-unsigned each_ask_question(struct client *c, const struct each_question *q, unsigned timeout_ms,
-                           struct each ret[NODES_MAX])
-{
     struct asking all[NODES_MAX];
     uint32_t ids[NODES_MAX];
     unsigned n = client_nodes(c, ids, NODES_MAX);
     qsort(ids, n, sizeof(ids[0]), by_id);
     for (unsigned i = 0; i < n; i++) {
         ret[i] = (struct each){.node = ids[i]};
-        all[i] = (struct asking){&ret[i], c, q, timeout_ms, 0, false};
+        all[i] = (struct asking){&ret[i], c, type, answer, body, timeout_ms, 0, false};
         all[i].started = pthread_create(&all[i].thread, NULL, ask_one, &all[i]) == 0;
         if (!all[i].started)
             ask_one(&all[i]);

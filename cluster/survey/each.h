@@ -9,19 +9,8 @@ struct each {
     int error;
     struct errmsg msg; /* with an error: why, without the node's name */
     struct buf *body;  /* of its answer; without an error it is of the type that was wanted */
-    unsigned type;
 };
 
 /* Fills `ret`, by id, and returns how many nodes there are, when each has answered or failed. */
 unsigned each_ask(struct client *c, unsigned type, struct bytes body, unsigned answer,
                   unsigned timeout_ms, struct each ret[NODES_MAX]);
-
-struct each_question {
-    unsigned type;
-    struct bytes body;
-    unsigned answer;
-    const struct each_question *otherwise; /* for a node that refuses this one; may be NULL */
-};
-/* The same, for a request that older nodes do not know. */
-unsigned each_ask_question(struct client *c, const struct each_question *q, unsigned timeout_ms,
-                           struct each ret[NODES_MAX]);

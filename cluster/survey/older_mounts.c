@@ -3,7 +3,6 @@
 
 #include <inttypes.h>
 #include "cluster/base/text/key_text.h"
-#include "cluster/base/level.h"
 #include "cluster/client/query.h"
 #include "cluster/survey/health/finding.h"
 
@@ -11,8 +10,7 @@
 
 static bool can_name_some(const struct msg_node_status_reply *r)
 {
-    return r && status_counter(r, "level_newest", LEVEL_1) >= LEVEL_7 &&
-           (status_counter(r, "older_mounts", 0) || status_counter(r, "older_clients", 0));
+    return r && (status_counter(r, "older_mounts", 0) || status_counter(r, "older_clients", 0));
 }
 
 void older_mounts_ask(struct client *c, const struct status_node *nodes, unsigned n,
@@ -47,9 +45,8 @@ static void add_finding(const char *name, uint64_t level, GArray *ret)
     g_autofree char *dir = shell_word(colon + 1);
     findings_add(ret, HEALTH_DEGRADED, "older-mount", 0,
                  "the mount %s supports only feature level %" PRIu64
-                 ": install the new version there, then %s `raftfs --restart %s`",
-                 name + strlen(NAME_PREFIX), level,
-                 level >= LEVEL_7 ? "run" : "unmount and mount again; it is too old for", dir);
+                 ": install the new version there, then run `raftfs --restart %s`",
+                 name + strlen(NAME_PREFIX), level, dir);
 }
 
 void health_older_mounts(const struct health_view *v, GArray *ret)

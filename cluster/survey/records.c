@@ -2,7 +2,6 @@
 #include "cluster/survey/records.h"
 
 #include "cluster/base/clock.h"
-#include "cluster/base/level.h"
 #include "cluster/client/query.h"
 #include "cluster/survey/members.h"
 
@@ -24,10 +23,6 @@ int record_list_ask_leader(struct client *c, uint64_t deadline_ns, struct arena 
         int err = members_ask(c, deadline_ns, &m, msg);
         if (err < 0)
             return err;
-        if (client_level(c) < LEVEL_6) {
-            *ret = (struct msg_record_list_reply){0};
-            return 0;
-        }
         err = record_list_ask(c, m.reply.leader, ASK_MS, a, ret, msg);
         if (err == 0 || err == -ERR_DENIED || clock_mono_ns() >= deadline_ns)
             return err;

@@ -4,7 +4,6 @@
 #include <inttypes.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/text/key_text.h"
-#include "cluster/base/level.h"
 #include "cluster/client/query.h"
 #include "cluster/survey/each.h"
 #include "cluster/survey/members.h"
@@ -67,7 +66,7 @@ static void ask_states(struct client *c, unsigned timeout_ms, struct session_lis
         struct arena a CLEANUP(arena_finish) = {0};
         if (all[i].error == 0 && dec_session_states_reply(buf_bytes(all[i].body), &a, &reply) == 0)
             add_states(s, &reply);
-        if (all[i].error == 0 && client_level(c) >= LEVEL_6)
+        if (all[i].error == 0)
             delegation_list_ask(&s->delegations, c, all[i].node, MIN(timeout_ms, MOUNTS_MS));
         buf_unref(all[i].body);
     }
@@ -111,7 +110,7 @@ int session_list_guests(struct client *c, uint32_t node, unsigned timeout_ms)
     int guests = 0;
     const int err = CLIENT_QUERY(c, node, timeout_ms, mount_list, &(struct msg_mount_list){0},
                                  mount_list_reply, &a, &reply, NULL);
-    if (err < 0 && client_level(c) >= LEVEL_5) /* Older nodes do not know the request. */
+    if (err < 0)
         return err;
     for (uint32_t i = 0; i < reply.n_all; i++)
         guests += reply.all[i].directory.n > 0;
@@ -134,10 +133,8 @@ int session_list_ask(struct client *c, unsigned timeout_ms, struct session_list 
         return err;
     }
     qsort(s.all, s.n, sizeof(*s.all), by_id);
-    if (client_level(c) >= LEVEL_5) {
-        ask_states(c, timeout_ms, &s);
-        ask_mounts(c, MIN(timeout_ms, MOUNTS_MS), &s);
-    }
+    ask_states(c, timeout_ms, &s);
+    ask_mounts(c, MIN(timeout_ms, MOUNTS_MS), &s);
     *ret = s;
     return 0;
 }
@@ -148,8 +145,6 @@ int session_list_ask_timed_out(struct client *c, unsigned timeout_ms, struct ses
     struct enc e CLEANUP(enc_finish) = {0};
     struct buf *b CLEANUP(buf_unref) = NULL;
     struct msg_timed_out_list_reply reply;
-    if (client_level(c) < LEVEL_8)
-        return 0;
     enc_timed_out_list(&e, &(struct msg_timed_out_list){0});
     int err = members_get(c, MSG_timed_out_list, enc_view(&e), MSG_timed_out_list_reply,
                           clock_deadline(timeout_ms), &b, msg);

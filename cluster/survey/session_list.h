@@ -10,7 +10,7 @@
 struct session_seen {
     uint64_t id;
     const char *name;  /* as it calls itself; "": it has ended, but its locks stand for a moment */
-    uint64_t since_ns; /* 0: not known, as all that follows, while the cluster is upgraded */
+    uint64_t since_ns; /* 0: not known */
     const char *from;  /* "": not heard since the leader changed, some seconds ago at most */
     unsigned listens;  /* so many groups promise to tell it before something changes */
     bool slow;         /* others wait for it again and again, when they change something */
@@ -18,7 +18,7 @@ struct session_seen {
 
 /* A mount without a session. */
 struct mount_seen {
-    const char *name;  /* "": the guest of an older release, which does not say it */
+    const char *name;  /* "": it has not said it */
     uint64_t since_ns; /* at this node */
     const char *from;
     const char *directory; /* of a guest; "": it is a read-only mount */
@@ -40,7 +40,7 @@ struct session_list {
 /* The list is that of the leader, as of now. -ERR_UNREACHABLE, with a reason, past the deadline. */
 NODISCARD int session_list_ask(struct client *c, unsigned timeout_ms, struct session_list *ret,
                                struct errmsg *msg);
-/* Adds the sessions that have timed out and were not evicted since; none below LEVEL_8. Errors as above. */
+/* Adds the sessions that have timed out and were not evicted since. Errors as above. */
 NODISCARD int session_list_ask_timed_out(struct client *c, unsigned timeout_ms,
                                          struct session_list *s, struct errmsg *msg);
 void session_list_finish(struct session_list *s);

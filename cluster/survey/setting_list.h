@@ -11,16 +11,15 @@ struct setting_list {
 
 /* Borrows from `records`, which may be NULL. */
 struct setting_list setting_list_of(const struct msg_record_list_reply *records);
-/* As group 0's leader has them; the values live in the arena. An older cluster has none.
+/* As group 0's leader has them; the values live in the arena.
  * -ERR_UNREACHABLE: no leader until the deadline. */
 NODISCARD int setting_list_ask(struct client *c, uint64_t deadline_ns, struct arena *a,
                                struct setting_list *ret, struct errmsg *msg);
 
-/* The value in a node's file, or else the default. False: an older node does not report it. */
-bool setting_in_file(const struct msg_node_status_reply *node, enum setting key, uint64_t *ret);
+/* The value in a node's file, or else the default. */
+uint64_t setting_in_file(const struct msg_node_status_reply *node, enum setting key);
 
 /* Checks and stores a value; an empty one removes the setting. Needs an administrator's certificate.
- * -ERR_INVALID: a wrong value. -ERR_FORMAT: the cluster is below LEVEL_8; a new cluster gets some
- * seconds to reach it. -ERR_UNREACHABLE. */
+ * -ERR_INVALID: a wrong value. -ERR_UNREACHABLE. */
 NODISCARD int setting_put(struct client *c, enum setting key, struct bytes value,
                           uint64_t deadline_ns, struct errmsg *msg);

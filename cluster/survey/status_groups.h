@@ -15,7 +15,7 @@ const char *status_role(unsigned role);
 struct status_node {
     uint32_t node;
     const struct msg_node_status_reply *reply; /* NULL: it did not answer */
-    const struct msg_readiness_reply *readiness; /* NULL also if it is too old for that */
+    const struct msg_readiness_reply *readiness; /* NULL: the same */
     int error;                                   /* why it did not answer */
 };
 
@@ -24,7 +24,7 @@ struct status_node {
 
 /* Its replica of this group; NULL: none, or no answer. */
 const struct group_status *status_replica(const struct status_node *n, uint32_t gid);
-/* What a node counts by this name (cluster/node/status.c); `otherwise`: it is too old to tell. */
+/* What a node counts by this name (cluster/node/status.c); `otherwise`: it has no such counter. */
 uint64_t status_counter(const struct msg_node_status_reply *r, const char *name,
                         uint64_t otherwise);
 

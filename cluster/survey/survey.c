@@ -98,7 +98,7 @@ static void ask_places(struct survey *s, unsigned timeout_ms)
         status_groups_place(&s->groups, &s->places);
     if (best && !s->leader)
         (void)!members_ask_node(s->client, best->answer->node, timeout_ms, &s->members_guess, &msg);
-    if (best) /* an older node has none */
+    if (best)
         (void)!record_list_ask(s->client, best->answer->node, timeout_ms, &s->places_arena,
                                &s->records, &msg);
 }

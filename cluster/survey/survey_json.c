@@ -103,7 +103,7 @@ static void json_group(struct json *j, const struct survey *s)
 static void json_node(struct json *j, const struct survey *s, const struct surveyed *a)
 {
     struct zones zones;
-    zone_list_make(&s->members.reply, &s->records, survey_level(s).level, &zones);
+    zone_list_make(&s->members.reply, &s->records, &zones);
     json_open(j, NULL, '{');
     json_place(j, s, a);
     if (zones_name(&zones, a->answer->node))

@@ -155,7 +155,7 @@ void survey_text(const struct survey *s, GString *out)
     head_text(s, out);
     members_text(s, out);
     struct zones zones;
-    zone_list_make(&s->members.reply, &s->records, survey_level(s).level, &zones);
+    zone_list_make(&s->members.reply, &s->records, &zones);
     zone_list_text(&zones, out);
     const struct status_level l = survey_level(s);
     status_level_text(&l, out);

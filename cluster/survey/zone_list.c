@@ -2,12 +2,13 @@
 #include "cluster/survey/zone_list.h"
 
 #include <string.h>
+#include "cluster/base/level.h"
 #include "cluster/base/placement/placement.h"
 #include "cluster/base/text/key_text.h"
 #include "cluster/survey/records.h"
 
 void zone_list_make(const struct msg_members_reply *members,
-                    const struct msg_record_list_reply *records, unsigned level, struct zones *ret)
+                    const struct msg_record_list_reply *records, struct zones *ret)
 {
     ret->n = ret->n_located = 0;
     for (uint32_t i = 0; i < members->n_members; i++) {
@@ -20,7 +21,7 @@ void zone_list_make(const struct msg_members_reply *members,
         g_autofree char *address = g_strndup(at.n > 0 ? (const char *)at.p : "", at.n);
         zones_locate(ret, members->members[i].node, address);
     }
-    zones_join_hosts(ret, level);
+    zones_join_hosts(ret, LEVEL_OLDEST);
 }
 
 void zone_list_text(const struct zones *z, GString *out)

@@ -5,9 +5,9 @@
 #include "cluster/base/msg.h"
 #include "cluster/base/proto/zones.h"
 
-/* `records` may be NULL. level: the cluster's feature level. */
+/* `records` may be NULL. */
 void zone_list_make(const struct msg_members_reply *members,
-                    const struct msg_record_list_reply *records, unsigned level, struct zones *ret);
+                    const struct msg_record_list_reply *records, struct zones *ret);
 /* Appends the line "zones rack1: n1, n2; rack2: n3"; nothing if no node has a zone. */
 void zone_list_text(const struct zones *z, GString *out);
 /* If z->located[i] is the first of several nodes that share a host but not a zone, says so and what to

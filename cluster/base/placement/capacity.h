@@ -26,7 +26,7 @@
 #define BALANCE_AUTO        "auto"
 #define BALANCE_MANUAL      "manual"
 
-/* The nodes that `raftfsctl node remove` has begun to empty, as "n4 n5"; only one below LEVEL_8. The planner
+/* The nodes that `raftfsctl node remove` has begun to empty, as "n4 n5". The planner
  * gives them nothing. */
 #define BALANCE_LEAVING_RECORD "balance/leaving"
 #define TOO_LARGE_ALL          1 /* their `too_large` */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * delegation.h - write delegations: what the holder and the cluster agree on. From LEVEL_6 on.
+ * delegation.h - write delegations: what the holder and the cluster agree on.
  *
  * A delegation gives one session exclusive use of some keys of one shard, so that its mount can
  * change them in memory and send the changes later. It is replicated state of the shard's group:
@@ -54,7 +54,7 @@
  *
  * So the holder logs changes only while the delegation is dirty and it has the group's lease.
  *
- * Outages, from LEVEL_7 on. The holder's log is ordered, so a batch for a group that is down, or has no
+ * Outages. The holder's log is ordered, so a batch for a group that is down, or has no
  * space, delays RETURNs in all groups. That must not cost it its session. A holder is *held up* while a
  * batch, TAKE, CLEAN or RETURN has had no answer, or only ERR_CORRUPT, for DELEGATION_HELD_UP_MS. It then
  * sends HELD_UP at that interval to each group in which it has a delegation. Others wait for as long.

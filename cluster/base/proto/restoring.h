@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * restoring.h - the row by which a store that comes out of a backup tells so (cluster/backup/restore.h).
- * Its users look for it before they read or write anything else. From LEVEL_5 on.
+ * Its users look for it before they read or write anything else.
  *
  *   key 0 'R'    u8 state, and what only the restore reads
  */

@@ -5,11 +5,11 @@
  * A snapshot is the state of all keys at one moment. It has a number, which is never used again, and a
  * mark with that number in every shard. (What a leader sends to a follower is a Raft snapshot.)
  *
- * The catalog is a set of records (cluster/kv/meta/records.h), from LEVEL_6 on:
+ * The catalog is a set of records (cluster/kv/meta/records.h):
  *
  *   snapshot/list/NUMBER   msg_snapshot_record: a complete snapshot. NUMBER has 16 hex digits.
  *   snapshot/next          le64 the next number; le64 the number that is being taken, or 0
- *   snapshot/changed       from LEVEL_7 on: le64 snapshot_catalog.changed
+ *   snapshot/changed       le64 snapshot_catalog.changed
  *   snapshot/schedule      le16 for each enum snapshot_period: how many snapshots to keep
  *   snapshot/failure       le64 since when the schedule fails, in seconds since 1970; the reason in UTF-8
  *
@@ -63,7 +63,7 @@ struct snapshot_catalog {
     uint64_t next;                           /* no mark has this number, or a higher one */
     uint64_t taking;                         /* 0: none */
     /* When one was last added or removed, except those of jobs: ns since 1970, or 0. It rises with each change.
-     * Below LEVEL_7 it is only the time of the newest one. */
+     * A catalog without that record has the time of the newest one. */
     uint64_t changed;
     struct snapshot_schedule schedule;
     uint64_t failing_since_s; /* 0: the schedule does not fail */

@@ -3,7 +3,6 @@
 
 #include <inttypes.h>
 #include <string.h>
-#include "cluster/base/level.h"
 #include "cluster/base/net/addr.h"
 
 bool zone_name_is_valid(struct bytes name)
@@ -104,7 +103,7 @@ void zones_locate(struct zones *z, uint32_t node, const char *address)
 
 void zones_join_hosts(struct zones *z, unsigned level)
 {
-    for (unsigned i = 0; level >= LEVEL_8 && i < z->n_located; i++)
+    for (unsigned i = 0; i < z->n_located; i++)
         if (!zones_name(z, z->located[i]) && is_listed(z->hosts[i], z->names, z->n))
             zones_add(z, z->located[i], bytes_str(z->hosts[i]));
 }

@@ -4,7 +4,7 @@
  *
  * A node's zone comes from its configuration file. The node publishes it as the record "zone/nID"
  * (cluster/kv/meta/records.h), so that it is known while the node is down. A node without a zone shares
- * one with no other node; but from LEVEL_8 on it joins the zone that is named after its host, if a member
+ * one with no other node; but it joins the zone that is named after its host, if a member
  * has that. So a machine gets a second disk without a restart of its first node.
  *
  * Addresses alone never make a zone: NAT lets several machines look like one. Pure.
@@ -45,8 +45,7 @@ unsigned zones_count(const struct zones *z, const uint32_t *nodes, unsigned n);
 
 /* Notes the host of a node that has none in z yet. Ignores nodes beyond NODES_MAX. */
 void zones_locate(struct zones *z, uint32_t node, const char *address);
-/* Puts each node without a zone into the one that is named after its host, if that exists and the
- * cluster's feature level allows it. */
+/* Puts each node without a zone into the one that is named after its host, if that exists. */
 void zones_join_hosts(struct zones *z, unsigned level);
 /* False if the host of either is unknown. */
 bool zones_same_host(const struct zones *z, uint32_t a, uint32_t b);

@@ -2,8 +2,7 @@
 /*
  * refusal.h - words for a request that the cluster has refused, for administrators: what, where, and what to do.
  *
- * A node gives a text of its own where it knows more than the code says. This is for all other refusals, also
- * those of older nodes. Pure.
+ * A node gives a text of its own where it knows more than the code says. This is for all other refusals. Pure.
  */
 #pragma once
 

@@ -23,7 +23,7 @@ struct change {
     const struct msg_config_change *m;
     struct client *client;
     struct owners now, next, latest;
-    struct balance_status *balance; /* NULL: the cluster is too old to tell */
+    struct balance_status *balance;
     struct answers answers;
     struct progress progress;
     struct meter meter;
@@ -134,7 +134,7 @@ static int check_givers(struct change *x)
 
 static bool planner_moves_shards(const struct change *x)
 {
-    return x->balance && x->balance->owns_config;
+    return x->balance->owns_config;
 }
 
 static int change_look(struct change *x, struct msg_config_change *m)
@@ -316,7 +316,7 @@ static int change_all(struct change *x, struct msg_config_change *m, bool *ret_m
 {
     int status = change_look(x, m);
     if (status == CTL_OK && !x->o->dry_run &&
-        (planner_moves_shards(x) || (x->balance && x->balance->automatic))) {
+        (planner_moves_shards(x) || x->balance->automatic)) {
         status = manual_mode_enter(x->ctl, x->client, x->what, x->balance->automatic);
         if (status == CTL_OK) /* the planner may have made another config by now */
             status = change_look(x, m);

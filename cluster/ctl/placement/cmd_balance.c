@@ -40,9 +40,6 @@ static int balance(struct ctl *ctl, struct client *c, const char *mode, bool as_
     int err = balance_status_ask(c, false, deadline_ns, &s, &msg);
     if (err < 0)
         return ctl_error("balance: %s", msg.text[0] ? msg.text : err_text(err));
-    if (!s)
-        return ctl_error("balance: this needs feature level 7: start or upgrade all nodes and "
-                         "mounts first (raftfsctl status names the older ones)");
     const bool lacks_groups = s->now.n_groups == 0 && !s->automatic;
     if (lacks_groups && !mode)
         return ctl_error("balance: all data is in group 0, and so on every node; "

@@ -24,17 +24,12 @@ int homes_look(struct client *c, struct homes *h, struct errmsg *msg)
     int err = members_ask(c, clock_deadline(TELL_MS), &h->members, msg);
     if (err < 0)
         return err;
-    h->level = client_level(c);
     arena_reset(&h->arena);
     h->records = (struct msg_record_list_reply){0};
     err = places_ask(c, h->members.reply.leader, TELL_MS, &h->arena, &h->groups, msg);
     if (err < 0)
         return err;
-    struct errmsg why = {""};
-    err = record_list_ask(c, h->members.reply.leader, TELL_MS, &h->arena, &h->records, &why);
-    if (err < 0 && err != -ERR_INVALID) /* INVALID: an older node, so there are no zones */
-        return errmsg_set(msg, err, "%s", why.text);
-    return 0;
+    return record_list_ask(c, h->members.reply.leader, TELL_MS, &h->arena, &h->records, msg);
 }
 
 bool homes_are_automatic(const struct homes *h)
@@ -45,7 +40,7 @@ bool homes_are_automatic(const struct homes *h)
 
 void homes_zones(const struct homes *h, struct zones *ret)
 {
-    zone_list_make(&h->members.reply, &h->records, h->level, ret);
+    zone_list_make(&h->members.reply, &h->records, ret);
 }
 
 void homes_warn_of_crowding(const struct zones *z, const struct node_set *before,

@@ -14,7 +14,6 @@ struct homes {
     struct members members;
     struct msg_groups_reply groups;
     struct msg_record_list_reply records;
-    unsigned level; /* the cluster's feature level */
     struct arena arena; /* of groups and records */
 };
 

@@ -25,7 +25,7 @@ int manual_mode_enter(struct ctl *ctl, struct client *c, const char *what, bool 
                         what);
     for (; err == 0; g_usleep(POLL_US)) {
         err = balance_status_ask(c, false, clock_deadline(ctl->timeout_s * 1000), &s, &msg);
-        if (err == 0 && !(s && s->owns_config))
+        if (err == 0 && !s->owns_config)
             return CTL_OK;
         if (err == 0 && clock_mono_ns() >= deadline_ns)
             err = errmsg_set(&msg, -ERR_TIMEOUT,
@@ -42,8 +42,8 @@ int manual_mode_ask_sizes(struct client *c, uint64_t deadline_ns, struct balance
     for (uint64_t waited_ns = 0;; waited_ns = clock_mono_ns() - began_ns) {
         int err = balance_status_ask(c, false, deadline_ns + waited_ns, status, msg);
         const struct balance_status *s = *status;
-        if (err < 0 || !s || s->complete || s->now.n_shards == 0 ||
-            s->phase != BALANCE_AWAITS_SIZES || waited_ns >= SIZES_NS)
+        if (err < 0 || s->complete || s->now.n_shards == 0 || s->phase != BALANCE_AWAITS_SIZES ||
+            waited_ns >= SIZES_NS)
             return err;
         g_usleep(POLL_US);
     }
@@ -67,8 +67,7 @@ int manual_mode_check_space(struct client *c, const struct balance_status *s,
     struct loads l;
     struct errmsg ignored;
     char a[SIZE_TEXT], b[SIZE_TEXT];
-    if (!s || !s->complete || next->n_owners != s->now.n_shards ||
-        homes_look(c, &now, &ignored) < 0)
+    if (!s->complete || next->n_owners != s->now.n_shards || homes_look(c, &now, &ignored) < 0)
         return 0;
     homes_balance(&now, &homes);
     capacity_weigh(&s->now, &l);

@@ -14,6 +14,6 @@ NODISCARD int manual_mode_ask_sizes(struct client *c, uint64_t deadline_ns,
                                     struct balance_status **status, struct errmsg *msg);
 
 /* -ERR_NO_SPACE, with text: the shards that `next` gives to some node do not fit there, so their move would
- * never end. 0 also if the sizes are unknown; s may be NULL. */
+ * never end. 0 also if the sizes are unknown. */
 NODISCARD int manual_mode_check_space(struct client *c, const struct balance_status *s,
                                       const struct msg_config_reply *next, struct errmsg *msg);

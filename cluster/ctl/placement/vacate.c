@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include "cluster/base/placement/capacity.h"
 #include "cluster/base/clock.h"
-#include "cluster/base/level.h"
 #include "cluster/base/search.h"
 #include "cluster/base/text/key_text.h"
 #include "cluster/ctl/placement/vacate.h"
@@ -136,7 +135,7 @@ static uint32_t former_holder(const struct vacate *d, const struct capacity_grou
 static int mark_leaving(struct vacate *d, struct errmsg *msg)
 {
     g_autofree char *names =
-        nodes_text(d->nodes->ids, d->now.level >= LEVEL_8 ? d->nodes->n : 1, " ");
+        nodes_text(d->nodes->ids, d->nodes->n, " ");
     return record_put(d->client, BALANCE_LEAVING_RECORD, bytes_str(names), clock_deadline(TELL_MS),
                       msg);
 }

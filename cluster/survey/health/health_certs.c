@@ -28,14 +28,10 @@ void health_client_cert(const char *name, uint64_t ends, uint64_t now_s, GArray 
                  name, when, name);
 }
 
-/* An older node reports only the sooner of its own end and the authority's. */
-static void ends_of(const struct health_view *v, const struct status_node *n, uint64_t *ret_own,
-                    uint64_t *ret_authority)
+/* 0: the node does not answer, or has no certificate. */
+static uint64_t end_of(const struct status_node *n, const char *counter)
 {
-    uint64_t sooner = status_counter(n->reply, "certificate_ends", 0);
-    bool is_authority = sooner == v->authority_ends;
-    *ret_own = status_counter(n->reply, "own_certificate_ends", is_authority ? 0 : sooner);
-    *ret_authority = status_counter(n->reply, "authority_ends", is_authority ? sooner : 0);
+    return n->reply ? status_counter(n->reply, counter, 0) : 0;
 }
 
 /* Each machine has its own copy of ca.crt. If one is good, the others only need that. */
@@ -45,9 +41,7 @@ static void judge_authority(const struct health_view *v, GArray *ret)
     uint64_t soonest = UINT64_MAX;
     bool renewed = false;
     for (unsigned i = 0; i <= v->n; i++) {
-        uint64_t own = 0, ends = i == v->n ? v->authority_ends : 0;
-        if (i < v->n && v->nodes[i].reply)
-            ends_of(v, &v->nodes[i], &own, &ends);
+        const uint64_t ends = i < v->n ? end_of(&v->nodes[i], "authority_ends") : v->authority_ends;
         if (!ends_soon(ends, v->now_s)) {
             renewed |= ends > 0;
             continue;
@@ -78,9 +72,7 @@ void health_certs(const struct health_view *v, GArray *ret)
     judge_authority(v, ret);
     for (unsigned i = 0; i < v->n; i++) {
         const struct status_node *n = &v->nodes[i];
-        uint64_t own = 0, authority = 0;
-        if (n->reply)
-            ends_of(v, n, &own, &authority);
+        const uint64_t own = end_of(n, "own_certificate_ends");
         if (!ends_soon(own, v->now_s))
             continue;
         g_autofree char *when = end_text(own, v->now_s);

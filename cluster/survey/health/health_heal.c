@@ -262,7 +262,7 @@ void health_judge_healing(const struct health_view *v, GArray *ret)
     if (after_s == UNKNOWN)
         return; /* without a leader of group 0 nothing is healed, which other findings explain */
     heal_state_decode(record ? record->value : BYTES_NONE, &s);
-    zone_list_make(v->members, v->records, v->level->level, &zones);
+    zone_list_make(v->members, v->records, &zones);
     if (after_s == 0)
         judge_off(v, ret);
     else if (s.pause != HEAL_NOT_PAUSED)

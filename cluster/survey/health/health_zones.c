@@ -17,7 +17,7 @@ static bool list_zones(const struct health_view *v, struct zones *zones)
     for (uint32_t i = 0; i < v->members->n_members && n < NODES_MAX; i++)
         if (v->members->members[i].roles != 0)
             all[n++] = v->members->members[i].node;
-    zone_list_make(v->members, v->records, v->level->level, zones);
+    zone_list_make(v->members, v->records, zones);
     return zones->n > 0 && zones_count(zones, all, n) >= PLACEMENT_REPLICAS;
 }
 

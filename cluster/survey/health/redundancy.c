@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/survey/health/redundancy.h"
 
-/* An older leader reports entries only. One message may make up for so many. */
-#define OLDER_LAG_ENTRIES APPEND_ENTRIES_MAX
-#define OLDER_SILENT_MS   (ELECTION_TICKS * TICK_MS)
 /* So long after its start a node that the leader does not hear is not called cut off. */
 #define STARTING_MS 5000
 
@@ -60,46 +57,7 @@ static const struct group_readiness *find_readiness(const struct status_node *n,
 uint8_t replica_own_state(const struct status_node *n, uint32_t gid)
 {
     const struct group_readiness *r = find_readiness(n, gid);
-    const struct group_status *s = status_replica(n, gid);
-    if (r)
-        return r->state;
-    if (s && s->suspect)
-        return REPLICA_SUSPECT;
-    if (!s || (s->leader == 0 && s->role != ROLE_LEADER))
-        return REPLICA_CONNECTING;
-    return s->applied + OLDER_LAG_ENTRIES < s->commit ? REPLICA_APPLYING : REPLICA_READY;
-}
-
-static uint8_t older_state(const struct group_status *leader, const struct member_status *m)
-{
-    if (m->heard_ms > OLDER_SILENT_MS)
-        return REPLICA_DOWN;
-    if (m->suspect)
-        return REPLICA_SUSPECT;
-    if (m->state == 's')
-        return REPLICA_SNAPSHOT;
-    if (m->match == 0)
-        return REPLICA_CONNECTING;
-    /* While the leader probes, it may yet find that its log does not reach back far enough. */
-    uint64_t allowed = m->state == 'p' ? 0 : OLDER_LAG_ENTRIES;
-    return m->match + allowed < leader->commit ? REPLICA_BEHIND : REPLICA_READY;
-}
-
-static unsigned older_members(const struct group_view *v, struct replica_view *ret)
-{
-    unsigned n = 0;
-    ret[n++].is = (struct member_readiness){.node = v->leader, .roles = MEMBER_VOTER};
-    for (uint32_t i = 0; i < v->status->n_members; i++) {
-        const struct member_status *m = &v->status->members[i];
-        ret[n++].is = (struct member_readiness){
-            .node = m->node,
-            .roles = m->voter ? MEMBER_VOTER : MEMBER_LEARNER,
-            .state = older_state(v->status, m),
-            .silent_ms = m->heard_ms,
-            .bytes_left = m->state == 's' ? v->status->bytes : 0,
-        };
-    }
-    return n;
+    return r ? r->state : REPLICA_CONNECTING;
 }
 
 static unsigned leaderless_members(const struct status_groups *g, const struct group_view *v,
@@ -148,11 +106,7 @@ unsigned redundancy_members(const struct status_groups *g, const struct group_vi
 {
     const struct group_readiness *r =
         v->leader ? find_readiness(status_node(g, v->leader), v->gid) : NULL;
-    unsigned n = 0;
-    if (!v->leader)
-        n = leaderless_members(g, v, ret);
-    else if (!r)
-        n = older_members(v, ret);
+    unsigned n = v->leader ? 0 : leaderless_members(g, v, ret);
     for (; r && n < r->n_members; n++)
         ret[n].is = r->members[n];
     for (unsigned i = 0; i < n; i++) {

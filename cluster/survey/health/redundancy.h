@@ -3,8 +3,7 @@
  * redundancy.h - which replicas count for a majority now, and which nodes a group can do without.
  *
  * A group's leader knows how far each member is; only the member knows its disk and what it has
- * applied (cluster/node/replica/readiness.h). A voter counts if both call it ready. Of a node that
- * is too old to report that, NODE_STATUS has to do. Pure.
+ * applied (cluster/node/replica/readiness.h). A voter counts if both call it ready. Pure.
  */
 #pragma once
 

@@ -237,7 +237,7 @@ static uint64_t incarnation_in(const char *dir)
     return id.incarnation;
 }
 
-TEST(the_first_start_draws_an_incarnation_that_older_programs_read_too)
+TEST(the_first_start_draws_an_incarnation_that_both_files_have)
 {
     const char *const dirs[] = {put_image("identity-v1"), put_image("identity-v2")};
     for (size_t i = 0; i < ARRAY_LEN(dirs); i++) {
@@ -302,7 +302,7 @@ TEST(a_damaged_incarnation_does_not_count)
     assert_int_equal(incarnation_in(dir), 11);
 }
 
-T_MAIN(T(the_first_start_draws_an_incarnation_that_older_programs_read_too),
+T_MAIN(T(the_first_start_draws_an_incarnation_that_both_files_have),
        T(a_directory_with_any_trace_of_use_keeps_its_incarnation),
        T(a_first_start_that_was_interrupted_at_any_step_draws_again),
        T(an_identity_that_is_copied_again_is_overruled_and_corrected),

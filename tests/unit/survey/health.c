@@ -10,7 +10,10 @@
 
 struct play {
     struct member_status members[2]; /* as the leader n1 sees them */
+    struct member_readiness seen[3];
     struct group_status replicas[3];
+    struct group_readiness own[3];
+    struct msg_readiness_reply readiness[3];
     struct counter counters[3][4];
     struct msg_node_status_reply replies[3];
     struct status_node nodes[3];
@@ -28,13 +31,17 @@ static void begin(struct play *p)
     for (unsigned i = 0; i < 3; i++) {
         p->counters[i][0] = (struct counter){bytes_str("disk_total"), 1000};
         p->counters[i][1] = (struct counter){bytes_str("disk_room"), 500};
-        p->counters[i][2] = (struct counter){bytes_str("certificate_ends"), NOW_S + 86400 * 400};
+        p->counters[i][2] =
+            (struct counter){bytes_str("own_certificate_ends"), NOW_S + 86400 * 400};
         p->counters[i][3] = (struct counter){bytes_str("log_sync_us"), 400};
         p->replicas[i] =
             (struct group_status){.leader = 1, .term = 4, .last = 50, .applied = 50, .n_voters = 3};
         p->replies[i] = (struct msg_node_status_reply){
             .n_groups = 1, .groups = &p->replicas[i], .n_counters = 4, .counters = p->counters[i]};
-        p->nodes[i] = (struct status_node){i + 1, &p->replies[i]};
+        p->seen[i] = (struct member_readiness){.node = i + 1, .roles = MEMBER_VOTER};
+        p->own[i] = (struct group_readiness){.n_members = i == 0 ? 3 : 0, .members = p->seen};
+        p->readiness[i] = (struct msg_readiness_reply){.n_groups = 1, .groups = &p->own[i]};
+        p->nodes[i] = (struct status_node){i + 1, &p->replies[i], &p->readiness[i]};
     }
     p->replicas[0].role = ROLE_LEADER;
     p->replicas[0].n_members = 2;
@@ -43,7 +50,8 @@ static void begin(struct play *p)
 
 static void falls_silent(struct play *p, unsigned node)
 {
-    p->nodes[node - 1].reply = NULL;
+    p->nodes[node - 1] = (struct status_node){.node = node};
+    p->seen[node - 1].state = REPLICA_DOWN;
     p->errors[node - 1] = "connection refused";
     if (node > 1)
         p->members[node - 2].heard_ms = 9000;
@@ -203,17 +211,9 @@ TEST(each_older_mount_is_named_once_with_the_way_to_upgrade_it)
     assert_string_equal(
         text->str,
         "degraded\nthe mount a:/mnt/kv supports only feature level 6: install the new version "
-        "there, then unmount and mount again; it is too old for `raftfs --restart /mnt/kv`\n"
+        "there, then run `raftfs --restart /mnt/kv`\n"
         "the mount b:/my files supports only feature level 7: install the new version there, "
         "then run `raftfs --restart '/my files'`\n");
-}
-
-TEST(an_older_node_that_tells_less_is_well)
-{
-    struct play p;
-    begin(&p);
-    p.replies[2].n_counters = 0;
-    finds(&p, "well\n");
 }
 
 TEST(a_node_that_repairs_a_page_makes_the_cluster_degraded)

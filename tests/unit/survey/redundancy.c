@@ -13,7 +13,7 @@
 struct play {
     unsigned n;
     struct member_readiness seen[GROUPS][NODES]; /* by the leader */
-    struct member_status seen_by_older[GROUPS][NODES];
+    struct member_status progress[GROUPS][NODES];
     struct group_readiness own[NODES][GROUPS];
     struct group_status replicas[NODES][GROUPS];
     struct group_member unlinked[NODES];
@@ -33,7 +33,7 @@ struct play {
 static void begin_replica(struct play *p, unsigned i, unsigned gid)
 {
     p->seen[gid][i] = (struct member_readiness){.node = i + 1, .roles = MEMBER_VOTER};
-    p->seen_by_older[gid][i] =
+    p->progress[gid][i] =
         (struct member_status){.node = i + 1, .match = 9000, .state = 'r', .voter = 1};
     p->own[i][gid] = (struct group_readiness){
         .gid = gid, .n_members = i == 0 ? p->n : 0, .members = p->seen[gid]};
@@ -45,7 +45,7 @@ static void begin_replica(struct play *p, unsigned i, unsigned gid)
                                                 .applied = 9000,
                                                 .n_voters = p->n,
                                                 .n_members = i == 0 ? p->n - 1 : 0,
-                                                .members = &p->seen_by_older[gid][1]};
+                                                .members = &p->progress[gid][1]};
 }
 
 static void begin(struct play *p, unsigned n)
@@ -74,7 +74,7 @@ static void is_in_all_groups(struct play *p, unsigned node, enum replica_state s
 {
     for (unsigned gid = 0; gid < GROUPS; gid++) {
         p->seen[gid][node - 1].state = (uint8_t)state;
-        p->seen_by_older[gid][node - 1].heard_ms = state == REPLICA_DOWN ? 9000 : 0;
+        p->progress[gid][node - 1].heard_ms = state == REPLICA_DOWN ? 9000 : 0;
     }
 }
 
@@ -199,7 +199,7 @@ TEST(a_snapshot_that_does_not_fit_is_shown_with_the_room_that_it_needs)
 {
     struct play p;
     begin(&p, 3);
-    p.seen[1][2].state = REPLICA_QUEUED; /* says an older leader */
+    p.seen[1][2].state = REPLICA_QUEUED; /* the leader has not heard of it yet */
     p.own[2][1].state = REPLICA_NO_ROOM;
     p.counters[2][p.replies[2].n_counters++] =
         (struct counter){bytes_str("snapshot_room_needed"), 9000000000000};
@@ -295,22 +295,6 @@ TEST(a_joint_configuration_needs_a_spare_voter_in_both_halves)
     p.seen[1][0].roles |= MEMBER_LEAVING;
     p.seen[1][1].roles |= MEMBER_LEAVING;
     finds(&p, "degraded\ngroup 1 stops if one more of its nodes fails\n");
-}
-
-TEST(an_older_leader_is_judged_by_what_it_does_report)
-{
-    struct play p;
-    begin(&p, 3);
-    p.nodes[0].readiness = NULL;
-    p.seen_by_older[1][2].match -= 100;
-    finds(&p, "well\n");
-    p.seen_by_older[1][2].state = 'p';
-    p.seen_by_older[2][2].state = 's';
-    p.seen_by_older[3][2].match = 1;
-    finds(&p, "degraded\n"
-              "n3 is behind in the log of groups 1, 3\n"
-              "n3 receives a snapshot of group 2\n"
-              "groups 1-3 stop if one more of their nodes fails\n");
 }
 
 /* --- no wrong alarm, no wrong advice ---------------------------------------------------------- */
@@ -419,7 +403,6 @@ TEST(the_authority_is_named_once_and_no_node_is_blamed_for_it)
     p.view.authority_ends = DAYS(10);
     for (unsigned i = 0; i < 3; i++)
         p.counters[i][0].value = p.counters[i][2].value = DAYS(10);
-    p.replies[2].n_counters = 1; /* an older node */
     finds(&p, "degraded\n"
               "the authority's certificate expires in 10 days; renew it (raftfsctl cert renew ca), "
               "and copy ca.crt to all machines\n");
@@ -479,7 +462,7 @@ TEST(no_replacement_is_advised_in_the_moment_after_a_majority_has_died)
     begin(&p, 3);
     for (unsigned node = 2; node <= 3; node++) {
         is_down(&p, node);
-        p.seen_by_older[0][node - 1].heard_ms = 100;
+        p.progress[0][node - 1].heard_ms = 100;
     }
     finds(&p, "not serving\n"
               "n2 does not answer (an error); start raftfsd there\n"
