@@ -16,11 +16,9 @@
 /* SHARD:REST to bytes. Returns CTL_OK, or CTL_USAGE after telling. */
 static int parse_key(const char *text, GByteArray *out)
 {
-    uint64_t shard = 0;
-    const char *p = text;
-    for (; g_ascii_isdigit(*p) && shard < SHARDS_MAX; p++)
-        shard = shard * 10 + (uint64_t)(*p - '0');
-    if (p == text || *p != ':')
+    char *p;
+    const uint64_t shard = g_ascii_strtoull(text, &p, 10);
+    if (!g_ascii_isdigit(*text) || *p != ':')
         return ctl_usage("key \"%s\": expected SHARD:REST, e.g. 7:hello", text);
     if (shard >= SHARDS_MAX)
         return ctl_usage("key \"%s\": shards are numbered from 0 to at most %d", text,

@@ -28,13 +28,11 @@ static const char *const known_keys[] = {
 /* Reads a node's name like "n3" at *at, and moves *at behind it. 0: there is no such name. */
 static uint32_t take_node(const char **at)
 {
-    const char *p = *at;
-    uint64_t id = 0;
-    if (*p++ != 'n')
+    char *end;
+    if ((*at)[0] != 'n' || !g_ascii_isdigit((*at)[1]))
         return 0;
-    for (; g_ascii_isdigit(*p) && id <= NODE_ID_MAX; p++)
-        id = id * 10 + (uint64_t)(*p - '0');
-    *at = p;
+    const uint64_t id = g_ascii_strtoull(*at + 1, &end, 10);
+    *at = end;
     return id <= NODE_ID_MAX ? (uint32_t)id : 0;
 }
 

@@ -28,17 +28,11 @@ static int parse_unix(const char *path, struct errmsg *msg, struct addr *ret)
 
 static bool parse_port(const char *text, uint16_t *ret)
 {
-    unsigned port = 0;
-    size_t n = strlen(text);
-    if (n == 0 || n > 5)
+    guint64 port;
+    if (strlen(text) > 5 || !g_ascii_string_to_unsigned(text, 10, 0, UINT16_MAX, &port, NULL))
         return false;
-    for (; *text; text++) {
-        if (!g_ascii_isdigit(*text))
-            return false;
-        port = port * 10 + (unsigned)(*text - '0');
-    }
     *ret = (uint16_t)port;
-    return port <= UINT16_MAX;
+    return true;
 }
 
 static bool is_host(const char *p, size_t n, bool v6)

@@ -157,18 +157,7 @@ static bool entry_text(const X509_NAME_ENTRY *e, char *ret, size_t cap)
 /* Decimal without sign or leading zero, at most max. */
 static bool parse_decimal(const char *s, uint64_t max, uint64_t *ret)
 {
-    uint64_t v = 0;
-    if (!*s || (s[0] == '0' && s[1]))
-        return false;
-    for (; *s; s++) {
-        if (!g_ascii_isdigit(*s))
-            return false;
-        v = v * 10 + (uint64_t)(*s - '0');
-        if (v > max)
-            return false;
-    }
-    *ret = v;
-    return true;
+    return !(s[0] == '0' && s[1]) && g_ascii_string_to_unsigned(s, 10, 0, max, ret, NULL);
 }
 
 static bool parse_org(const char *s, uint64_t *ret)
