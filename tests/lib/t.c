@@ -238,6 +238,13 @@ const char *t_data(const char *name)
     return t_path(DATA_DIR, name);
 }
 
+const char *t_unpack(const char *name)
+{
+    const char *dir = t_tmpdir();
+    t_shell("tar -xzf '%s' --no-same-owner -C '%s'", t_data(name), dir);
+    return dir;
+}
+
 void t_rmtree(const char *path)
 {
     nftw(path, remove_one, 32, FTW_DEPTH | FTW_PHYS | FTW_MOUNT);

@@ -83,6 +83,8 @@ const char *t_tmpdir(void);
 /* dir/name; lives until the process ends. */
 const char *t_path(const char *dir, const char *name);
 const char *t_data(const char *name); /* the same for a file in tests/data */
+/* Unpacks an archive of tests/data into a new temporary directory, and returns that. */
+const char *t_unpack(const char *name);
 void t_rmtree(const char *path); /* also removes what is below it; no error if absent */
 void t_write_file(const char *path, const void *p, size_t n);
 void t_shell(const char *fmt, ...) PRINTF_LIKE(1, 2); /* a command that must succeed */

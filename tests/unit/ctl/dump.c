@@ -12,12 +12,10 @@
 #include "cluster/ctl/dump/dump_entry.h"
 #include "cluster/kv/kv.h"
 #include "cluster/raft/raft.h"
-#include "cluster/store/state/image.h"
 #include "cluster/store/wal/side_file.h"
 #include "tests/lib/t.h"
 
 #define IMAGE_V1 t_data("wal-v1-0000000000000001.seg")
-#define STATE_V2 t_data("state-v2.image")
 #define SHARDS   16
 #define SEGMENT  KIB(16)
 #define HOUR_NS  3600000000000u
@@ -323,13 +321,7 @@ TEST(a_state_is_told_with_sessions_shards_keys_and_values)
 TEST(what_groups_do_with_each_other_is_told)
 {
     const char *dir = t_path(t_tmpdir(), "0");
-    struct store_image *i;
-    g_autofree char *image = NULL;
-    gsize n;
-    assert_true(g_file_get_contents(STATE_V2, &image, &n, NULL));
-    T_OK(image_create(dir, BYTES_NONE, &i));
-    T_OK(image_write(i, image, n));
-    T_OK(image_finish(i));
+    T_OK(rename(t_unpack("state-v2.tar.gz"), dir));
     const char *text = dump_ok(dump_state, dir, &everything);
     T_CONTAINS(text, "configuration 1; group 0: 8 shards: 0-7; group 1: 8 shards: 8-15\n");
     T_CONTAINS(text, "moving config=1 peer=1 1 shard: 15\n");

@@ -1,56 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The images of state formats that tests/data keeps: checkpoints as the stream that a snapshot is.
- */
+/* The images of state formats that tests/data keeps: archives of checkpoints, which are never made
+ * again. */
 #include "tests/unit/kv/cluster.h"
 #include "cluster/kv/layout.h"
-#include "cluster/store/state/image.h"
 #include "tests/unit/kv/marking.h"
 
-#define STATE_V1 t_data("state-v1.image")
-#define STATE_V2 t_data("state-v2.image")
+#define STATE_V1 "state-v1.tar.gz"
+#define STATE_V2 "state-v2.tar.gz"
 
 /* --- images ----------------------------------------------------------------------------------- */
 
-static GByteArray *read_image(const char *path)
+static struct store *open_image(const char *name)
 {
-    char *p = NULL;
-    gsize n = 0;
-
-    if (!g_file_get_contents(path, &p, &n, NULL))
-        fail_msg("cannot read %s", path);
-    return g_byte_array_new_take((guint8 *)p, n);
-}
-
-/* The state that an image is. */
-static struct store *open_image(const char *path)
-{
-    const char *dir = t_path(t_tmpdir(), "state");
-    GByteArray *bytes = read_image(path);
-    struct store_image *i;
+    const char *dir = t_unpack(name);
     struct store *s;
     struct errmsg msg;
 
-    T_OK(image_create(dir, BYTES_NONE, &i));
-    T_OK(image_write(i, bytes->data, bytes->len));
-    T_OK(image_finish(i));
-    g_byte_array_unref(bytes);
     T_OK_MSG(store_rocks_open(dir, &s, &msg), &msg);
     return s;
-}
-
-/* Of a store of RocksDB. */
-static void keep_image(struct store *s, const char *path)
-{
-    const char *dir = t_path(t_tmpdir(), "checkpoint");
-    struct errmsg msg;
-
-    T_OK_MSG(s->ops->checkpoint(s, dir, &msg), &msg);
-    struct store_image *i = image_open(dir);
-    assert_non_null(i);
-    g_autofree uint8_t *p = g_malloc(image_size(i));
-    assert_int_equal(image_read(i, p, image_size(i), 0), image_size(i));
-    t_write_file(path, p, image_size(i));
-    image_close(i);
 }
 
 static void same_rows(struct store *now, struct store *then)
@@ -79,19 +46,6 @@ static void write_v1(struct kvt *f)
     AS(f, other, 9, 9, WRITE(write_at(A, 1, "N")));
 }
 
-/* How the image was made: STATE_V1_WRITE=tests/data/state-v1.image build/.../test_kv_formats */
-static void keep_v1(const char *path)
-{
-    struct store *s;
-    struct errmsg msg;
-
-    T_OK_MSG(store_rocks_open(t_path(t_tmpdir(), "state"), &s, &msg), &msg);
-    struct kvt *f = kvt_on(s);
-    write_v1(f);
-    keep_image(s, path);
-    kvt_destroy(f);
-}
-
 /* The image was made as group 1's, when one group was as good as another; now a group owns shards
  * because it is group 0, or because they were moved to it. */
 static void make_it_group_0(struct store *s)
@@ -116,10 +70,6 @@ static struct store *open_v1(void)
 
 TEST(the_image_of_format_1_still_opens_and_goes_on)
 {
-    const char *keep = g_getenv("STATE_V1_WRITE");
-
-    if (keep)
-        keep_v1(keep);
     struct kvt *f = kvt_on(open_v1());
     assert_int_equal(f->index, 5);
     assert_int_equal(kv_sessions(f->kv), 2);
@@ -235,24 +185,6 @@ static struct kvc *write_v2(void)
     return c;
 }
 
-/* How the image was made: STATE_V2_WRITE=tests/data/state-v2.image build/.../test_kv_formats */
-static void keep_v2(const char *path)
-{
-    struct kvc *c = write_v2();
-    struct store *from = c->g[0].store, *to;
-    struct store_write w = {STORE_PUT};
-    struct errmsg msg;
-
-    T_OK_MSG(store_rocks_open(t_path(t_tmpdir(), "state"), &to, &msg), &msg);
-    struct store_iter *it = from->ops->iter_open(from, NULL, BYTES_NONE, BYTES_NONE);
-    while (from->ops->iter_next(it, &w.key, &w.value))
-        T_OK(to->ops->write(to, &w, 1));
-    T_OK(from->ops->iter_close(it));
-    keep_image(to, path);
-    to->ops->close(to);
-    kvc_destroy(c);
-}
-
 static unsigned rows_of(struct store *s, enum kv_table table)
 {
     struct arena CLEANUP(arena_finish) a = {0};
@@ -269,13 +201,10 @@ static unsigned rows_of(struct store *s, enum kv_table table)
 
 TEST(the_image_of_format_2_still_opens_and_goes_on)
 {
-    const char *keep = g_getenv("STATE_V2_WRITE");
     CLEANUP(enc_finish) struct enc e = {0};
     unsigned n;
     uint64_t newest;
 
-    if (keep)
-        keep_v2(keep);
     struct kvt *f = kvt_on(open_image(STATE_V2));
     for (enum kv_table table = TABLE_CONFIG; table <= TABLE_SILENT; table++)
         assert_int_not_equal(rows_of(f->store, table), 0);
@@ -323,21 +252,7 @@ TEST(a_store_of_a_newer_format_is_refused_with_file_and_versions)
     T_CONTAINS(msg.text, "store format 7, this version of raftfs knows 2");
 }
 
-/* A stream comes from a member, which logs the code's text. */
-TEST(a_snapshot_of_a_newer_format_is_told_from_a_damaged_one)
-{
-    GByteArray *bytes = read_image(STATE_V1);
-    struct store_image *i;
-
-    T_OK(image_create(t_path(t_tmpdir(), "in"), BYTES_NONE, &i));
-    put_le32(bytes->data + strlen(IMAGE_MAGIC), IMAGE_VERSION + 1);
-    T_ERR(ERR_FORMAT, image_write(i, bytes->data, bytes->len));
-    image_close(i);
-    g_byte_array_unref(bytes);
-}
-
 T_MAIN(T(the_image_of_format_1_still_opens_and_goes_on), T(format_1_has_the_rows_it_always_had),
        T(the_values_of_format_1_are_kept_cloned_and_overwritten),
        T(the_image_of_format_2_still_opens_and_goes_on), T(format_2_has_the_rows_it_always_had),
-       T(a_store_of_a_newer_format_is_refused_with_file_and_versions),
-       T(a_snapshot_of_a_newer_format_is_told_from_a_damaged_one))
+       T(a_store_of_a_newer_format_is_refused_with_file_and_versions))

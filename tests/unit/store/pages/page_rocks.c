@@ -6,7 +6,6 @@
 #include <unistd.h>
 #include "cluster/store/pages/arrival.h"
 #include "cluster/store/pages/file_check.h"
-#include "cluster/store/state/image.h"
 #include "tests/lib/pages_audit.h"
 #include "tests/unit/store/pages/fixture.h"
 
@@ -51,19 +50,6 @@ static void assert_format(const char *dir, unsigned version)
     assert_string_equal(text, want);
 }
 
-static const char *unpack(const char *image)
-{
-    const char *dir = t_path(t_tmpdir(), "store");
-    g_autofree char *stream = NULL;
-    struct store_image *i;
-    gsize n;
-    assert_true(g_file_get_contents(image, &stream, &n, NULL));
-    T_OK(image_create(dir, BYTES_NONE, &i));
-    T_OK(image_write(i, stream, n));
-    T_OK(image_finish(i));
-    return dir;
-}
-
 TEST(a_store_and_its_checkpoints_have_format_1_until_the_first_page_file)
 {
     ROCKS(f, false);
@@ -82,8 +68,8 @@ TEST(a_store_and_its_checkpoints_have_format_1_until_the_first_page_file)
 TEST(the_store_of_a_release_opens_with_the_same_rows_and_format)
 {
     CLEANUP(fixture_destroy)
-    struct fixture *f = fixture_create_rocks(unpack(t_data("state-v2.image")), false);
-    struct store *before = open_to_read(unpack(t_data("state-v2.image")));
+    struct fixture *f = fixture_create_rocks(t_unpack("state-v2.tar.gz"), false);
+    struct store *before = open_to_read(t_unpack("state-v2.tar.gz"));
     struct store *stores[] = {before->tables, f->store->tables, f->store};
     struct enc rows[ARRAY_LEN(stores)] = {0};
     collect(f);
@@ -105,7 +91,7 @@ TEST(the_store_of_a_release_opens_with_the_same_rows_and_format)
     before->ops->close(before);
 }
 
-/* A map of three runs, a plain value, and a bad page that was written to. */
+/* What the image holds: a map of three runs, a plain value, and a bad page that was written to. */
 static void write_format_2(struct fixture *f)
 {
     rng_seed(&f->rng, 2);
@@ -120,25 +106,11 @@ static void write_format_2(struct fixture *f)
     flip_on_disk(at.path, at.offset);
 }
 
-/* How the image was made: STORE_V2_WRITE=tests/data/store-v2.image build/.../store-page_rocks */
-static void keep_image(const char *dir, const char *path)
-{
-    struct store_image *i = image_open(dir);
-    assert_non_null(i);
-    g_autofree uint8_t *p = g_malloc(image_size(i));
-    assert_int_equal(image_read(i, p, image_size(i), 0), image_size(i));
-    t_write_file(path, p, image_size(i));
-    image_close(i);
-}
-
 TEST(the_image_of_format_2_still_opens_and_goes_on)
 {
     ROCKS(f, false);
-    const char *path = g_getenv("STORE_V2_WRITE");
     write_format_2(f);
-    if (path)
-        keep_image(checkpoint(f), path);
-    f->dir = unpack(t_data("store-v2.image"));
+    f->dir = t_unpack("store-v2.tar.gz");
     reopen(f);
     assert_format(f->dir, 2);
     assert_int_equal(read_error(f, NULL, 2), STORE_DAMAGED);
