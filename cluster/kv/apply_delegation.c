@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* apply_delegation.c - TAKE, CLEAN, RETURN and REVOKE of write delegations (base/proto/delegation.h). */
-#include "cluster/base/level.h"
 #include "cluster/kv/apply.h"
+#include "cluster/kv/stored_levels.h"
 
 const struct kv_delegations *kv_delegations(const struct kv *kv)
 {
@@ -136,7 +136,7 @@ static void note_loss(struct kv *kv, struct session_event loss)
 {
     const struct session_event *old = session_events_find(&kv->delegations.losses, loss.client);
 
-    if (old && kv->level < LEVEL_8)
+    if (old && kv->level < STORED_LEVEL_LOSS_RENEWED)
         return;
     if (old)
         loss.name = arena_copy(&kv->arena, old->name);

@@ -6,10 +6,10 @@
  * heard that every other group has logged a set without it (SESSIONS_FENCED): only then may what it
  * had locked be broken.
  */
-#include "cluster/base/level.h"
 #include "cluster/kv/apply.h"
 #include "cluster/kv/retained.h"
 #include "cluster/kv/session_set.h"
+#include "cluster/kv/stored_levels.h"
 
 uint64_t kv_session_opened(const struct kv *kv, uint64_t client)
 {
@@ -162,7 +162,7 @@ static int record_end(struct kv *kv, const struct kv_entry *e, uint64_t client)
         return 0;
     const struct session_event end = {client, bytes_of(s->name, s->name_len), e->time_ns};
     session_events_put(&kv->timed_out, &end, &kv->round, &kv->arena);
-    return kv->level >= LEVEL_9 ? retain(kv, e, client) : 0;
+    return kv->level >= STORED_LEVEL_RESULTS_KEPT ? retain(kv, e, client) : 0;
 }
 
 int apply_session_close(struct kv *kv, const struct kv_entry *e, struct bytes in,

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* kv.c - what is asked of a state machine: reads, watches, its tables. */
 #include "cluster/base/buf.h"
-#include "cluster/base/level.h"
 #include "cluster/kv/state.h"
+#include "cluster/kv/stored_levels.h"
 
 void kv_applied(const struct kv *kv, uint64_t *ret_index, uint64_t *ret_term, uint64_t *ret_time)
 {
@@ -195,7 +195,7 @@ unsigned kv_groups_max(const struct kv *kv)
 {
     uint64_t index;
 
-    return kv_level(kv, &index) >= LEVEL_7 ? GROUPS_MAX : GROUPS_MANUAL_MAX;
+    return kv_level(kv, &index) >= STORED_LEVEL_PLANNER_GROUPS ? GROUPS_MAX : GROUPS_MANUAL_MAX;
 }
 
 int kv_group_check(const struct kv *kv, const struct msg_group_create *m)

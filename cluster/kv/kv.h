@@ -47,7 +47,7 @@
 enum kv_command {
     KV_CMD_TXN = 1,           /* msg_txn */
     KV_CMD_SESSION_OPEN = 2,  /* msg_session_open; the client id is the entry's index */
-    KV_CMD_SESSION_CLOSE = 3, /* msg_session_close; below LEVEL_8 also on expiry */
+    KV_CMD_SESSION_CLOSE = 3, /* msg_session_close; in old logs also on expiry */
     KV_CMD_PREPARE = 4,       /* msg_prepare; answered by a txn_reply: the vote, or why not */
     KV_CMD_DECIDE = 5,        /* msg_decide; answered by decided */
     KV_CMD_OUTCOME = 6,       /* msg_outcome */
@@ -62,7 +62,7 @@ enum kv_command {
     KV_CMD_MOVE_KEEP = 14,    /* msg_shard_move, at the old owner: it does not go */
     KV_CMD_MOVE_DROP = 15,    /* msg_shard_move, at who was to own it; BUSY as DELETE */
     KV_CMD_CHECK = 16,        /* no message: changes nothing (kv_sink.check) */
-    KV_CMD_SCRUB = 39,        /* msg_scrub_piece; LEVEL_6; changes nothing (kv_sink.scrub) */
+    KV_CMD_SCRUB = 39,        /* msg_scrub_piece; changes nothing (kv_sink.scrub) */
     KV_CMD_SCRUB_REPAIR = 40, /* msg_scrub_repair; the same */
     KV_CMD_NODE = 17,         /* msg_node_record; group 0 only, proposed by its leader */
     KV_CMD_GROUP = 18,        /* msg_group_create; group 0 only */
@@ -77,26 +77,26 @@ enum kv_command {
     KV_CMD_SESSION_SILENT = 27,    /* msg_session_silent; group 0 only, proposed by its leader */
     KV_CMD_KEPT = 28,              /* msg_config_moved, of shards that were taken back */
     KV_CMD_LEVEL = 29,             /* msg_level; group 0 only, proposed by its leader */
-    KV_CMD_CLOCK = 30,             /* msg_clock_ahead; LEVEL_2; proposed by the group's leader */
-    KV_CMD_LISTENER = 31,          /* msg_listener; LEVEL_2; proposed by the group's leader */
-    KV_CMD_MEMBER = 32,            /* msg_node_record; LEVEL_5; group 0 only: how a member is now */
-    KV_CMD_MOMENT = 33,            /* msg_moment_entry; LEVEL_5; changes nothing (kv_sink.moment) */
-    KV_CMD_REVOKE = 34,            /* msg_cert_revoke; LEVEL_5; group 0 only */
-    KV_CMD_SNAPSHOT = 46,          /* msg_snapshot_change; LEVEL_6; group 0 only */
-    KV_CMD_RECORD = 35,            /* msg_record_set; LEVEL_6; group 0 only */
-    KV_CMD_DELEGATION_REVOKE = 41, /* msg_delegation_revoke; LEVEL_6; by the group's leader */
-    /* Of users' snapshots (marks.h); LEVEL_6; proposed by the group's leader: */
+    KV_CMD_CLOCK = 30,             /* msg_clock_ahead; proposed by the group's leader */
+    KV_CMD_LISTENER = 31,          /* msg_listener; proposed by the group's leader */
+    KV_CMD_MEMBER = 32,            /* msg_node_record; group 0 only: how a member is now */
+    KV_CMD_MOMENT = 33,            /* msg_moment_entry; changes nothing (kv_sink.moment) */
+    KV_CMD_REVOKE = 34,            /* msg_cert_revoke; group 0 only */
+    KV_CMD_SNAPSHOT = 46,          /* msg_snapshot_change; group 0 only */
+    KV_CMD_RECORD = 35,            /* msg_record_set; group 0 only */
+    KV_CMD_DELEGATION_REVOKE = 41, /* msg_delegation_revoke; by the group's leader */
+    /* Of users' snapshots (marks.h); proposed by the group's leader: */
     KV_CMD_BODIES = 42,    /* no message: all served shards store large values apart from now on */
     KV_CMD_MARK = 43,      /* msg_mark_set; answered by marked */
     KV_CMD_MARK_DROP = 44, /* msg_mark_drop: deletes these marks in all served shards */
     KV_CMD_SWEEP = 45,     /* msg_sweep: one step; answered BUSY: there is more */
-    KV_CMD_PAGES = 47, /* no message; LEVEL_7; by the leader: bodies go to page files from now on */
-    KV_CMD_ABANDON = 48, /* msg_abandon; LEVEL_7; by the leader (lost_inline.h) */
-    KV_CMD_ASSIGN = 49,  /* msg_config_assign; LEVEL_7; group 0 only */
-    KV_CMD_SESSION_TIME_OUT = 50, /* msg_session_close; LEVEL_8; group 0 only */
-    KV_CMD_LOSS_REPORT = 51,      /* msg_loss_report; LEVEL_8; group 0 only */
-    KV_CMD_SESSION_SETS = 52,     /* msg_session_sets; LEVEL_9; as SESSION_SET */
-    KV_CMD_CERTS = 53,            /* msg_cert_register; LEVEL_9; group 0 only */
+    KV_CMD_PAGES = 47, /* no message; by the leader: bodies go to page files from now on */
+    KV_CMD_ABANDON = 48, /* msg_abandon; by the leader (lost_inline.h) */
+    KV_CMD_ASSIGN = 49,  /* msg_config_assign; group 0 only */
+    KV_CMD_SESSION_TIME_OUT = 50, /* msg_session_close; group 0 only */
+    KV_CMD_LOSS_REPORT = 51,      /* msg_loss_report; group 0 only */
+    KV_CMD_SESSION_SETS = 52,     /* msg_session_sets; as SESSION_SET */
+    KV_CMD_CERTS = 53,            /* msg_cert_register; group 0 only */
 };
 
 struct kv_entry {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * retained.h - the stored results of sessions that have timed out, from LEVEL_9 on.
+ * retained.h - the stored results of sessions that have timed out.
  *
  * A client that was cut off must learn what became of its unanswered writes. So group 0 *retains* the last
  * RETAINED_MAX sessions that timed out, and tells the other groups with each session set. Their writes

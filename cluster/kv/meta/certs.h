@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * certs.h - group 0's list of the certificates of clients, guests and administrators, from LEVEL_9 on. With it,
+ * certs.h - group 0's list of the certificates of clients, guests and administrators. With it,
  * any administrator can revoke them. A certificate is valid whether or not it is listed.
  *
  * It has at most CERTS_MAX, and none that is revoked. They are in the store under TABLE_CERT, and in memory.

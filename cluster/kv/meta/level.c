@@ -2,13 +2,14 @@
 /* level.c - the cluster's feature level (base/level.h), of group 0's state. */
 #include "cluster/base/level.h"
 #include "cluster/kv/apply.h"
+#include "cluster/kv/stored_levels.h"
 
 #define VALUE_LEN 12 /* index, level */
 
 unsigned kv_level(const struct kv *kv, uint64_t *ret_index)
 {
     *ret_index = kv->level_index;
-    return MAX(kv->level, LEVEL_1);
+    return MAX(kv->level, STORED_LEVEL_UNSET);
 }
 
 int level_load(struct kv *kv, struct errmsg *msg)
@@ -44,7 +45,7 @@ int apply_level(struct kv *kv, const struct kv_entry *e, struct bytes in,
         return apply_status(kv, e, sink, -ERR_INVALID);
     if (m.level > LEVEL_NEWEST)
         return -ERR_FORMAT; /* what follows may be beyond this program */
-    if (m.level <= MAX(kv->level, LEVEL_1))
+    if (m.level <= MAX(kv->level, STORED_LEVEL_UNSET))
         return apply_status(kv, e, sink, 0);
     apply_format(kv, LAYOUT_FORMAT_LEVEL);
     put_le64(p, e->index);

@@ -18,7 +18,7 @@
 /* Ever; a cluster that changes a node each day takes eleven years. */
 #define NODES_EVER_MAX 4096
 
-/* DRAINED: a member that leads no group until it is resumed; LEVEL_5. */
+/* DRAINED: a member that leads no group until it is resumed. */
 enum node_state { NODE_MEMBER = 1, NODE_REMOVED = 2, NODE_DRAINED = 3 };
 
 struct kv_node {

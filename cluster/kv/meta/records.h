@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * records.h - small facts about the cluster that must outlive leaders and restarts, such as a node's
- * zone or the time of the last backup: named values in group 0's state, from LEVEL_6 on.
+ * zone or the time of the last backup: named values in group 0's state.
  *
  * The state machine does not interpret them. Each feature has a prefix of its own ("backup/"), and
  * checks a value when it reads it. All records are in memory, sorted by name, and in the store under

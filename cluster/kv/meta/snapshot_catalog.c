@@ -2,8 +2,8 @@
 #include "cluster/kv/meta/snapshot_catalog.h"
 
 #include <inttypes.h>
-#include "cluster/base/level.h"
 #include "cluster/kv/apply.h"
+#include "cluster/kv/stored_levels.h"
 
 void kv_snapshot_catalog(const struct kv *kv, struct snapshot_catalog *ret)
 {
@@ -46,7 +46,7 @@ static void put_changed(struct kv *kv, const struct kv_entry *e, const struct sn
     struct bytes name = bytes_str(SNAPSHOT_CHANGED_RECORD);
     uint8_t value[8];
     uint64_t index;
-    if (s->kind == SNAPSHOT_JOB || kv_level(kv, &index) < LEVEL_7 ||
+    if (s->kind == SNAPSHOT_JOB || kv_level(kv, &index) < STORED_LEVEL_CATALOG_TIME ||
         (!records_find(&kv->records, name) && !has_space_for_record(kv)))
         return;
     put_le64(value, MAX(MAX(e->time_ns, s->time), c->changed + 1));

@@ -204,7 +204,7 @@ static void repair_bodies(struct census *c)
     }
 }
 
-/* The row 'b' is only written where it is needed: the cluster may be below LEVEL_6. */
+/* The row 'b' is only written where it is needed: the store may be from before KV_CMD_BODIES. */
 static int repair_totals(struct census *c)
 {
     struct kv *kv = c->kv;

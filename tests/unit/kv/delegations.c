@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Write delegations in the state machine (cluster/base/proto/delegation.h). */
-#include "cluster/base/level.h"
 #include "cluster/kv/delegations.h"
 #include "cluster/kv/layout.h"
 #include "tests/unit/kv/claim.h"
@@ -362,19 +361,31 @@ TEST(a_dirty_delegation_outlives_its_session_and_is_revoked_only_then_as_a_loss)
     rig_destroy(&r);
 }
 
-TEST(a_revocation_renews_the_loss_that_its_session_has_reported)
+/* The numbers are those of stored logs, so the tests do not take them from stored_levels.h. */
+static bool renews_loss_at(unsigned stored_level)
 {
     struct rig r = rig_create();
     struct enc level = {0}, report = {0};
-    enc_level(&level, &(struct msg_level){LEVEL_8});
+    enc_level(&level, &(struct msg_level){stored_level});
     assert_int_equal(kvc_status(r.c, 0, KV_CMD_LEVEL, &level), 0);
     enc_loss_report(&report, &(struct msg_loss_report){r.holder});
     assert_int_equal(kvc_status(r.c, 0, KV_CMD_LOSS_REPORT, &report), 0);
     uint64_t reported = session_events_find(&table(&r)->losses, r.holder)->time;
     takes(&r, r.holder, 1, CLAIM(IDS(5)));
     listener(&r, 0, r.holder, true);
-    assert_true(session_events_find(&table(&r)->losses, r.holder)->time > reported);
+    const bool is_renewed = session_events_find(&table(&r)->losses, r.holder)->time > reported;
     rig_destroy(&r);
+    return is_renewed;
+}
+
+TEST(a_revocation_renews_the_loss_that_its_session_has_reported)
+{
+    assert_true(renews_loss_at(8));
+}
+
+TEST(a_revocation_in_a_log_of_level_7_keeps_the_first_loss)
+{
+    assert_false(renews_loss_at(7));
 }
 
 TEST(delegations_go_with_the_listener_and_only_the_newest_losses_are_kept)

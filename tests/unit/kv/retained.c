@@ -2,16 +2,15 @@
 /* The results of sessions that have timed out. */
 #include "cluster/kv/retained.h"
 
-#include "cluster/base/level.h"
 #include "tests/unit/kv/mv.h"
 
 #define DATA_ROWS 2 /* the shard's counter, and E */
 
-static void raise_level(struct mv *m)
+static void raise_level(struct mv *m, unsigned level)
 {
     struct enc e = {0};
 
-    enc_level(&e, &(struct msg_level){LEVEL_9});
+    enc_level(&e, &(struct msg_level){level});
     assert_int_equal(kvc_status(m->c, 0, KV_CMD_LEVEL, &e), 0);
 }
 
@@ -20,7 +19,7 @@ static struct mv begin(void)
 {
     struct mv m = mv_create();
 
-    raise_level(&m);
+    raise_level(&m, 9);
     assert_int_equal(DO(&m, 0, WRITE(put(E, "1"))), 0);
     return m;
 }
@@ -131,13 +130,14 @@ TEST(an_eviction_drops_them_for_good)
     }
 }
 
-TEST(a_time_out_before_level_9_retains_nothing)
+TEST(a_time_out_in_a_log_of_level_8_retains_nothing)
 {
     struct mv m = mv_create();
 
+    raise_level(&m, 8);
     assert_int_equal(DO(&m, 0, WRITE(put(E, "1"))), 0);
     end_session(&m, KV_CMD_SESSION_TIME_OUT);
-    raise_level(&m);
+    raise_level(&m, 9);
     end_session(&m, KV_CMD_SESSION_TIME_OUT);
     T_ERR(ERR_NO_SESSION, ask(&m, 0, m.seq));
     mv_destroy(&m);

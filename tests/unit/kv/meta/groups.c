@@ -93,14 +93,27 @@ TEST(nonsense_about_a_group_is_refused)
     kvt_destroy(f);
 }
 
-TEST(there_is_an_end_to_the_number_of_groups)
+static void assert_groups_end_at(unsigned stored_level, uint32_t most)
 {
     struct kvt *f = kvt_create();
-    for (uint32_t i = 1; i <= GROUPS_MANUAL_MAX; i++)
+    CLEANUP(enc_finish) struct enc e = {0};
+    enc_level(&e, &(struct msg_level){stored_level});
+    assert_int_equal(kvt_command(f, KV_CMD_LEVEL, enc_view(&e)), 0);
+    for (uint32_t i = 1; i <= most; i++)
         assert_int_equal(MAKE(f, i, {1}), 0);
-    assert_int_equal(MAKE(f, GROUPS_MANUAL_MAX + 1, {1}), ERR_TOO_BIG);
-    assert_int_equal(MAKE(f, GROUPS_MANUAL_MAX, {1}), 0); /* that is there already */
+    assert_int_equal(MAKE(f, most + 1, {1}), ERR_TOO_BIG);
+    assert_int_equal(MAKE(f, most, {1}), 0); /* that is there already */
     kvt_destroy(f);
+}
+
+TEST(there_is_an_end_to_the_number_of_groups)
+{
+    assert_groups_end_at(7, GROUPS_MAX);
+}
+
+TEST(a_log_of_level_6_makes_no_groups_for_the_planner)
+{
+    assert_groups_end_at(6, GROUPS_MANUAL_MAX);
 }
 
 TEST(groups_are_listed_by_gid_with_the_newest)
@@ -206,7 +219,8 @@ TEST(a_damaged_row_of_a_home_is_refused)
 T_MAIN(T(a_group_is_made_and_found_with_its_first_members_by_id),
        T(the_same_again_in_any_order_is_done_already), T(a_gid_is_used_once),
        T(a_removed_node_is_no_member), T(nonsense_about_a_group_is_refused),
-       T(there_is_an_end_to_the_number_of_groups), T(groups_are_listed_by_gid_with_the_newest),
+       T(there_is_an_end_to_the_number_of_groups),
+       T(a_log_of_level_6_makes_no_groups_for_the_planner), T(groups_are_listed_by_gid_with_the_newest),
        T(a_damaged_row_of_a_group_is_refused),
        T(a_group_lives_at_its_first_members_until_it_is_told_otherwise),
        T(where_a_group_shall_live_and_where_it_does_are_kept), T(nonsense_about_a_home_is_refused),

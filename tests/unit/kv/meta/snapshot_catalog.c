@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Group 0's catalog of snapshots, and the command that changes it. */
-#include "cluster/base/level.h"
 #include "cluster/kv/meta/snapshot_catalog.h"
 #include "tests/unit/kv/fixture.h"
 
@@ -115,7 +114,7 @@ static void raise_level(struct kvt *f, unsigned level)
 TEST(the_time_of_the_last_change_rises_although_the_clock_goes_back)
 {
     struct kvt *f = kvt_create();
-    raise_level(f, LEVEL_7);
+    raise_level(f, 7);
     uint64_t number = add(f, "a"), added = catalog(f)->changed;
     assert_int_equal(added, f->time);
     f->time = 0;
@@ -128,10 +127,10 @@ TEST(the_time_of_the_last_change_rises_although_the_clock_goes_back)
     kvt_destroy(f);
 }
 
-TEST(below_level_7_that_time_is_not_stored)
+TEST(a_log_of_level_6_does_not_store_that_time)
 {
     struct kvt *f = kvt_create();
-    raise_level(f, LEVEL_6);
+    raise_level(f, 6);
     add(f, "a");
     assert_null(records_find(kv_record_table(f->kv), bytes_str(SNAPSHOT_CHANGED_RECORD)));
     assert_int_equal(catalog(f)->changed, catalog(f)->all[0].time);
