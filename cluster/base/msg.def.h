@@ -67,19 +67,19 @@ enum hello_purpose { HELLO_MAIN = 0, HELLO_BULK = 1, HELLO_READ_ANYWHERE = 2 };
 
 /* An administrator ends it, whoever has it; answered as CLOSE. STATES: what this node knows of the live
  * sessions, at once: opened: the time of day; from: the address of the last KEEPALIVE, if this node
- * leads group 0; listens: to how many groups that it leads; slow: changes wait for it there. LEVEL_5. */
+ * leads group 0; listens: to how many groups that it leads; slow: changes wait for it there. */
 #define SESSION_EVICT_FIELDS(F, L)        F(U64, client)
 #define SESSION_STATES_FIELDS(F, L)       F(U8, unused)
 #define SESSION_STATES_REPLY_FIELDS(F, L) F(U16, status) L(session_state, all, SESSIONS_MAX)
 
-/* From LEVEL_8 on, both linearizable (kv_timed_out). END: is this session in SESSION_LIST, and is it
+/* Both linearizable (kv_timed_out). END: is this session in SESSION_LIST, and is it
  * recorded as timed out? TIMED_OUT_LIST: all that are so recorded. */
 #define SESSION_END_FIELDS(F, L)          F(U64, client)
 #define SESSION_END_REPLY_FIELDS(F, L)    F(U16, status) F(U8, listed) F(U8, timed_out)
 #define TIMED_OUT_LIST_FIELDS(F, L)       F(U8, unused)
 #define TIMED_OUT_LIST_REPLY_FIELDS(F, L) F(U16, status) L(session_event, all, SESSIONS_MAX)
 
-/* From LEVEL_9 on, both linearizable (cluster/kv/retained.h). RESULT_GET asks the owner of `shard` for the
+/* Both linearizable (cluster/kv/retained.h). RESULT_GET asks the owner of `shard` for the
  * stored result of a write of an ended session. It is answered by that TXN_REPLY, or by a STATUS:
  * ERR_NOT_FOUND if there is none, and another error if it cannot tell. SESSION_RETAINED asks group 0,
  * and is answered by a STATUS: 0, or ERR_NO_SESSION if results of the session may have been dropped. */
@@ -92,7 +92,7 @@ enum hello_purpose { HELLO_MAIN = 0, HELLO_BULK = 1, HELLO_READ_ANYWHERE = 2 };
 #define MOUNT_ANNOUNCE_FIELDS(F, L)   F(U64, mount) F(U8, gone) F(BYTES, name)
 #define MOUNT_LIST_FIELDS(F, L)       F(U8, unused)
 #define MOUNT_LIST_REPLY_FIELDS(F, L) F(U16, status) L(mount_state, all, SESSIONLESS_MAX)
-/* To a node that supports LEVEL_7: the names of the mounts that it knows to be older than itself, each with the
+/* To a node: the names of the mounts that it knows to be older than itself, each with the
  * newest level that it supports. Any further ones are left out. */
 #define OLDER_MOUNTS_MAX                1000
 #define OLDER_MOUNTS_FIELDS(F, L)       F(U8, unused)
@@ -122,7 +122,7 @@ enum hello_purpose { HELLO_MAIN = 0, HELLO_BULK = 1, HELLO_READ_ANYWHERE = 2 };
 #define NODE_STATUS_REPLY_FIELDS(F, L)                                                             \
     F(U16, status) F(U32, node) F(U64, uptime_ms) F(BYTES, note) F(U64, disk_free)                 \
     L(group_status, groups, GROUPS_MAX + 1) L(counter, counters, 256)
-/* NODE_STATUS and more, as of one moment; older nodes refuse it. node_status: the body of a
+/* NODE_STATUS and more, as of one moment. node_status: the body of a
  * NODE_STATUS_REPLY. unlinked: the members to which this node has no direct connection. */
 #define READINESS_FIELDS(F, L) F(U8, unused)
 #define READINESS_REPLY_FIELDS(F, L)                                                               \
@@ -135,20 +135,18 @@ enum hello_purpose { HELLO_MAIN = 0, HELLO_BULK = 1, HELLO_READ_ANYWHERE = 2 };
 /* Raft between nodes: what the groups of one say to those of the other in a round, in one frame
  * (cluster/node/link/outbox.h). */
 #define RAFT_BATCH_FIELDS(F, L) L(raft_wire, messages, RAFT_MESSAGES_MAX)
-/* A piece of a snapshot's byte stream (files one after another, see cluster/node/replica/snapshot.h). The
- * receiver answers with the offset it has durably taken, which is also how a transfer resumes. */
-#define SNAP_CHUNK_FIELDS(F, L)                                                                    \
+/* DELTA: a chunk of the stream of a state transfer (cluster/store/state/delta.h). ACK answers it with the offset
+ * that the receiver has taken, which is also how a transfer resumes. Once the receiver has the list of files, a
+ * NEED comes before its next ACK, and again on each new connection. files: the bitmap; other: another node, of
+ * whose files the receiver has other_bytes, or 0. */
+#define SNAP_DELTA_FIELDS(F, L)                                                                    \
     F(U32, gid) F(U64, term) F(U64, index) F(U64, index_term) F(U64, index_time) F(U64, id)        \
-    F(U64, offset) F(U8, last) F(BYTES, conf) F(BYTES, data)
-#define SNAP_ACK_FIELDS(F, L) F(U32, gid) F(U64, term) F(U64, id) F(U64, offset) F(U16, status)
-/* LEVEL_6: a chunk of the stream of cluster/store/state/delta.h, answered by SNAP_ACK. Once the receiver has
- * the list of files, a SNAP_NEED comes before its next SNAP_ACK, and again on each new connection. files:
- * the bitmap; other: another node, of whose files the receiver has other_bytes, or 0. */
-#define SNAP_DELTA_FIELDS(F, L) SNAP_CHUNK_FIELDS(F, L) F(U32, crc)
+    F(U64, offset) F(U8, last) F(BYTES, conf) F(BYTES, data) F(U32, crc)
+#define SNAP_ACK_FIELDS(F, L)   F(U32, gid) F(U64, term) F(U64, id) F(U64, offset) F(U16, status)
 #define SNAP_NEED_FIELDS(F, L)  F(U32, gid) F(U64, id) F(U32, other) F(U64, other_bytes) F(BYTES, files)
-/* From LEVEL_9 on: a SNAP_NEED that leaves out parts of the files (delta_plan.gaps). */
+/* A SNAP_NEED that leaves out parts of the files (delta_plan.gaps). */
 #define SNAP_NEED_PARTS_FIELDS(F, L) SNAP_NEED_FIELDS(F, L) F(BYTES, gaps)
-/* From LEVEL_9 on (cluster/node/replica/transfer_room.h): a follower tells its leader whether it `waits` for room
+/* Room (cluster/node/replica/transfer_room.h): a follower tells its leader whether it `waits` for room
  * for a state. room: the bytes that it would have without its store; 0: it does not offer to remove that. The
  * reply repeats `ticket`. */
 enum room_verdict {
@@ -159,7 +157,7 @@ enum room_verdict {
 };
 #define ROOM_ASK_FIELDS(F, L)   F(U32, gid) F(U64, ticket) F(U8, waits) F(U64, room)
 #define ROOM_REPLY_FIELDS(F, L) F(U32, gid) F(U64, ticket) F(U8, verdict)
-/* LEVEL_7 (cluster/node/replica/refill.h): the asker's state store is damaged or gone. Its log begins
+/* Refills (cluster/node/replica/refill.h): the asker's state store is damaged or gone. Its log begins
  * after the entry (index, index_term), which is committed. sender: the only member whose state it
  * takes; 0: any. A member that would send its state answers REFILL_OFFER; verified: it has just read
  * all of its store. */
@@ -173,21 +171,21 @@ enum refill_wish {
     F(U32, gid) F(U64, term) F(U64, index) F(U64, index_term) F(U8, wish) F(U32, sender)
 #define REFILL_OFFER_FIELDS(F, L) F(U32, gid) F(U8, verified)
 
-/* From LEVEL_7 on (cluster/node/replica/page_repair.h). key: an internal one. pages: a struct page_set,
+/* Repair of pages (cluster/node/replica/page_repair.h). key: an internal one. pages: a struct page_set,
  * the wanted ones, or those in `bytes`; none: the whole value. index: the sender's applied index.
  * ticket: a random number, which the copy repeats. A member that cannot say yet does not answer. */
 #define PAGE_ASK_FIELDS(F, L)  F(U32, gid) F(U64, ticket) F(U64, index) F(BYTES, key) F(BYTES, pages)
 #define PAGE_COPY_FIELDS(F, L) F(U32, gid) F(U64, ticket) F(U64, index) F(BYTES, pages) F(BYTES, bytes)
 /* To the leader of a group that moves (cluster/node/replica/move_verify.h). */
 #define STORE_VERIFIED_FIELDS(F, L) F(U32, gid) F(U64, applied) F(U8, is_repaired)
-/* From LEVEL_9 on (cluster/node/replica/read_hang.h): READ_PROBE, and its answer READS_WORK. */
+/* Reads that hang (cluster/node/replica/read_hang.h): READ_PROBE, and its answer READS_WORK. */
 #define READ_PROBE_FIELDS(F, L) F(U32, gid)
-/* From LEVEL_10 on. cluster/node/link/report.h explains the fields. */
+/* cluster/node/link/report.h explains the fields. */
 #define NODE_REPORT_FIELDS(F, L)                                                                   \
     F(U8, unfit) F(U32, log_us) F(U32, log_bytes) F(U64, log_rate) F(U32, longest_log_us)          \
     F(U32, sync_us) F(U32, read_us) F(U8, wants_read_time) F(U8, link_is_full) F(U16, link_loss)   \
     F(U32, log_jitter_us) L(slow_verdict, verdicts, 16)
-/* From LEVEL_10 on (cluster/node/slow/sampler.h). LINK_SAMPLE answers LINK_MEASURE; PADDING is ignored. */
+/* The speed of links (cluster/node/slow/sampler.h). LINK_SAMPLE answers LINK_MEASURE; PADDING is ignored. */
 #define LINK_MEASURE_FIELDS(F, L) F(U32, to) F(U32, ms) F(U32, tick_bytes)
 #define LINK_SAMPLE_FIELDS(F, L)  F(U64, rate) F(U8, was_full) F(U32, segments) F(U32, lost)
 #define PADDING_FIELDS(F, L)      F(BYTES, zeros)
@@ -244,7 +242,7 @@ enum member_op { MEMBER_ADD = 1, MEMBER_PROMOTE = 2, MEMBER_REMOVE = 3 };
  * by any node from what it has applied. */
 #define GROUPS_FIELDS(F, L)       F(U8, unused)
 #define GROUPS_REPLY_FIELDS(F, L) F(U16, status) L(group_place, groups, GROUPS_MAX)
-/* Healing (cluster/node/member/heal.h), from LEVEL_6 on. REPORT: of a node to group 0's leader, not
+/* Healing (cluster/node/member/heal.h). REPORT: of a node to group 0's leader, not
  * answered; space: bytes that new replicas may take there. RECORD: the value of "heal/state"; never
  * sent by itself. */
 #define HEAL_REPORT_FIELDS(F, L) F(U64, space) F(U8, full) L(heal_led_group, groups, GROUPS_MAX)
@@ -266,7 +264,7 @@ enum config_op {
     F(U8, op) F(U64, num) F(U16, shard) L(group_id, gids, GROUPS_MAX)
 #define CONFIG_MOVED_FIELDS(F, L) F(U64, num) L(shard_id, shards, SHARDS_MAX)
 
-/* Automatic placement (cluster/node/balance/README.md), from LEVEL_7 on. DISK_REPORT: of a node to group
+/* Automatic placement (cluster/node/balance/README.md). DISK_REPORT: of a node to group
  * 0's leader, not answered. CAPACITY asks that leader; hurry: start the planner now. In the REPLY,
  * owns_config: the shards that move are the planner's; measured: every shard's size is known;
  * moving_bytes: what the planner's running moves copy; rate: bytes a second, or 0; the rest is a struct
@@ -322,7 +320,7 @@ enum prepare_wait {
     PREPARE_WAITS = 1,             /* it holds no locks elsewhere: for anybody */
     PREPARE_WAITS_FOR_YOUNGER = 2, /* it does */
 };
-#define PREPARE_OF_BATCH 0x80 /* added to `wait`: a part of a batch (delegation.h); LEVEL_6 */
+#define PREPARE_OF_BATCH 0x80 /* added to `wait`: a part of a batch (delegation.h) */
 #define GROUP_COMMAND_FIELDS(F, L) F(U32, gid) F(U8, cmd) F(U8, wait) F(U64, age) F(BYTES, body)
 #define TXN_ASK_FIELDS(F, L)       F(U32, gid) F(U64, term) F(U64, n)
 #define TXN_FATE_FIELDS(F, L)                                                                      \
@@ -338,7 +336,7 @@ enum prepare_wait {
 /* A shard that moves to configuration `num` (cluster/kv/shard/shards.h, export.h). MOVE: a step of the
  * group that gives it to `peer`. STAGE: of the one that takes it from `peer`, piece number seq; next:
  * the cursor behind it, empty: there is no more. INSTALL: with time and as_of of the last piece, or a
- * later as_of. PULL asks any replica of the giving group for the piece at a cursor, which PIECE is;
+ * later as_of. PIECE, never sent by itself, is the part of a shard at a cursor;
  * as_of: whose session had ended by that entry of group 0 has no results in it; ends_pass: with it the
  * pages, or a pass over what was touched meanwhile, are complete; frozen: nobody serves the shard any
  * more; before: about so much of the pages lies before the cursor, of UINT16_MAX. A row: key is its
@@ -349,16 +347,16 @@ enum prepare_wait {
     F(U16, shard) F(U64, num) F(U32, peer) F(U64, seq) F(BYTES, next)                              \
     L(shard_row, rows, SHARD_ROWS_MAX)
 #define SHARD_INSTALL_FIELDS(F, L) F(U16, shard) F(U64, num) F(U64, time) F(U64, as_of)
-#define SHARD_PULL_FIELDS(F, L)    F(U32, gid) F(U16, shard) F(U64, num) F(BYTES, cursor)
 #define SHARD_PIECE_FIELDS(F, L)                                                                   \
     F(U16, status) F(U64, time) F(U64, as_of) F(U8, ends_pass) F(U8, frozen) F(U16, before)        \
     F(BYTES, next) L(shard_row, rows, SHARD_ROWS_MAX)
-/* From LEVEL_8 on: a PULL of which several may be in flight, for a piece of about so many bytes.
+/* Asks the giving group for a piece of about so many bytes; several such pulls may be in flight.
  * follows: the cursor is not given, but is the one behind the piece that was sent last; STALE if there
  * is none. The reply is the cursor that was used, and then the fields of a PIECE. */
-#define SHARD_STREAM_FIELDS(F, L)       SHARD_PULL_FIELDS(F, L) F(U32, bytes) F(U8, follows)
+#define SHARD_STREAM_FIELDS(F, L)                                                                  \
+    F(U32, gid) F(U16, shard) F(U64, num) F(BYTES, cursor) F(U32, bytes) F(U8, follows)
 #define SHARD_STREAM_REPLY_FIELDS(F, L) F(BYTES, cursor) SHARD_PIECE_FIELDS(F, L)
-/* From LEVEL_8 on, unanswered: the part of the time that the sender's clients leave to moves
+/* Unanswered: the part of the time that the sender's clients leave to moves
  * (cluster/node/replica/pace.h). */
 #define PACE_FIELDS(F, L) F(U8, percent)
 /* The live sessions as of entry as_of of group 0, ascending: a command of every other group. FENCED:
@@ -368,10 +366,10 @@ enum prepare_wait {
 #define SESSION_SILENT_FIELDS(F, L)  F(U64, client) F(U8, times)
 #define SESSION_SET_FIELDS(F, L)     F(U64, as_of) L(client_id, live, SESSIONS_MAX)
 #define SESSIONS_FENCED_FIELDS(F, L) F(U64, as_of)
-/* From LEVEL_9 on, in place of SESSION_SET while any session is retained. */
+/* In place of SESSION_SET while any session is retained. */
 #define SESSION_SETS_FIELDS(F, L) SESSION_SET_FIELDS(F, L) L(client_id, retained, RETAINED_MAX)
 
-/* The scrub (cluster/node/scrub/README.md), from LEVEL_6 on. PIECE is a KV_CMD_SCRUB's body: each replica
+/* The scrub (cluster/node/scrub/README.md). PIECE is a KV_CMD_SCRUB's body: each replica
  * reads the unit (scrub.h) from the internal key `from` on, until it has read so many bytes or rows.
  * REPORT: a replica's result, to the leader; index and term name the entry; next: where the next piece
  * begins, empty at the unit's end; ticket: a random number. Answered by STATUS. REPAIR is a
@@ -394,14 +392,14 @@ enum prepare_wait {
  * client when it has risen. Between members: the newest that all clients of this node speak. */
 #define LEVEL_FIELDS(F, L) F(U32, level)
 
-/* Time (cluster/node/member/clocks.h), from LEVEL_2 on. CLOCK: between members; asked: the asker's own time;
+/* Time (cluster/node/member/clocks.h). CLOCK: between members; asked: the asker's own time;
  * wall: the other's clock, 0: that is the question. CLOCK_SEEN: of a client, before a request: the
  * newest time that it was told by any group. CLOCK_AHEAD: a KV_CMD_CLOCK's (cluster/kv/timestamps.c). */
 #define CLOCK_FIELDS(F, L)       F(U64, asked) F(U64, wall)
 #define CLOCK_SEEN_FIELDS(F, L)  F(U64, time)
 #define CLOCK_AHEAD_FIELDS(F, L) F(U64, ahead)
 
-/* Callbacks (cluster/node/callback/callbacks.h), from LEVEL_2 on. A mount has a LISTEN parked at the
+/* Callbacks (cluster/node/callback/callbacks.h). A mount has a LISTEN parked at the
  * leader of each group that has promised it something: it is told before that changes. term: names
  * the leadership under which the group promised all that the mount keeps of it; 0: it keeps
  * nothing. done: all recalls up to this number are carried out, but for those in late.
@@ -428,15 +426,15 @@ enum listen_want {
     F(U16, status) F(U32, gid) F(U64, term) F(U64, last) F(U8, all)                                \
     L(recalled_key, keys, CALLBACK_RECALLS)
 #define PROMISED_FIELDS(F, L) F(U32, gid) F(U64, term) F(BYTES, reply)
-/* From LEVEL_6 on: txn is a TXN without writes, and is answered as one. After the read began, its client
+/* txn is a TXN without writes, and is answered as one. After the read began, its client
  * still had the lease of group gid under this term (cluster/node/leased_read.h). */
 #define LEASED_READ_FIELDS(F, L) F(U32, gid) F(U64, term) F(BYTES, txn)
-/* From LEVEL_9 on (cluster/node/write/turn.h). READ: txn is a TXN without writes, and is answered as one. It asks for
+/* Turns (cluster/node/write/turn.h). READ: txn is a TXN without writes, and is answered as one. It asks for
  * the turn of its first read's key, under a number that the client chooses. END gives that turn up, and is
  * answered by a STATUS. */
 #define TURN_READ_FIELDS(F, L) F(U64, client) F(U64, number) F(U8, paced) F(BYTES, txn)
 #define TURN_END_FIELDS(F, L)  F(U64, client) F(U64, number) F(BYTES, key)
-/* Users' snapshots (cluster/kv/snapshot/marks.h), from LEVEL_6 on. READ: txn is a TXN without writes, and is
+/* Users' snapshots (cluster/kv/snapshot/marks.h). READ: txn is a TXN without writes, and is
  * answered as one, from the keys as they were at that snapshot; NOT_FOUND: a shard has no such mark. Of a
  * scan's result, `version` is the shard's counter at the mark, and with `more` a non-empty `value` is the
  * key at which to continue. The others are the bodies and answers of commands, never sent by themselves.
@@ -449,10 +447,10 @@ enum listen_want {
 #define SWEEP_FIELDS(F, L)         F(U16, shard)
 /* A KV_CMD_LISTENER's (cluster/kv/listeners.c); never sent by itself. */
 #define LISTENER_FIELDS(F, L) F(U64, client) F(U8, gone)
-/* From LEVEL_5 on: the certificate with this key (tls.h) opens nothing any more; the name is for people.
+/* The certificate with this key (tls.h) opens nothing any more; the name is for people.
  * Also a KV_CMD_REVOKE's body. Answered by STATUS once it is committed. */
 #define CERT_REVOKE_FIELDS(F, L) F(U64, key) F(BYTES, name)
-/* The list of clients' certificates (cluster/kv/meta/certs.h), from LEVEL_9 on; to the leader of group 0.
+/* The list of clients' certificates (cluster/kv/meta/certs.h); to the leader of group 0.
  * REGISTER: also a KV_CMD_CERTS's body; answered by STATUS once it is committed. LIST is linearizable, and
  * gives a page of those with keys above `after`, ascending; a short page is the last. */
 #define CERTS_PAGE  256
@@ -465,7 +463,7 @@ enum listen_want {
 #define HELD_KEYS_FIELDS(F, L)                                                                     \
     F(U64, used) F(U8, has_ca) F(U8, has_more) L(client_cert, certs, CERTS_PAGE)
 
-/* Records (cluster/kv/meta/records.h), from LEVEL_6 on. SET: to the leader of group 0, and a KV_CMD_RECORD's
+/* Records (cluster/kv/meta/records.h). SET: to the leader of group 0, and a KV_CMD_RECORD's
  * body; answered by STATUS once it is committed. expect: the record's index (0: it is absent), or
  * RECORD_ANY. An empty value removes it. LIST: answered by any node from what it has applied. */
 #define RECORD_ANY UINT64_MAX
@@ -473,7 +471,7 @@ enum listen_want {
 #define RECORD_LIST_FIELDS(F, L)       F(BYTES, prefix)
 #define RECORD_LIST_REPLY_FIELDS(F, L) F(U16, status) L(kv_record, records, RECORDS_MAX)
 
-/* Write delegations (delegation.h), from LEVEL_6 on. REVOKE: a KV_CMD_DELEGATION_REVOKE's body, never
+/* Write delegations (delegation.h). REVOKE: a KV_CMD_DELEGATION_REVOKE's body, never
  * sent by itself; name: the session's, for the record of a loss. LIST: answered by any node at once;
  * losses: those that its replicas have recorded. */
 enum revoke_reason { REVOKE_CLEAN = 1, REVOKE_SESSION_ENDED = 2 };
@@ -483,17 +481,17 @@ enum revoke_reason { REVOKE_CLEAN = 1, REVOKE_SESSION_ENDED = 2 };
 #define DELEGATION_LIST_REPLY_FIELDS(F, L)                                                         \
     F(U16, status) L(delegation_holder, holders, SESSIONS_MAX)                                     \
     L(session_event, losses, (GROUPS_MAX + 1) * DELEGATION_LOSSES_MAX)
-/* From LEVEL_7 on. HELD_UP: of a holder, to the leader of the group that has `shard`: its requests to the
+/* HELD_UP: of a holder, to the leader of the group that has `shard`: its requests to the
  * shards `awaited` get no result. Answered by STATUS. LIST: answered by any node at once, for the groups
  * that it leads. */
 #define HELD_UP_FIELDS(F, L)            F(U64, client) F(U16, shard) L(shard_id, awaited, SHARDS_MAX)
 #define HELD_UP_LIST_FIELDS(F, L)       F(U8, unused)
 #define HELD_UP_LIST_REPLY_FIELDS(F, L) F(U16, status) L(awaited_group, all, SESSIONS_MAX)
-/* From LEVEL_8 on, to the leader of group 0: the mount of this live session has lost changes that it had not
+/* To the leader of group 0: the mount of this live session has lost changes that it had not
  * sent. Answered by STATUS once that is recorded. */
 #define LOSS_REPORT_FIELDS(F, L) F(U64, client)
 
-/* The catalog of snapshots (snapshot.h), from LEVEL_6 on. Clients ask group 0's leader. TAKE: nonce is a
+/* The catalog of snapshots (snapshot.h). Clients ask group 0's leader. TAKE: nonce is a
  * random number, the same in each retry; answered by TAKEN, whose record is a SNAPSHOT_RECORD. LIST:
  * answered by a linearizable RECORD_LIST_REPLY. REMOVE and RENEW: answered by STATUS. CHANGE: a
  * KV_CMD_SNAPSHOT's body (cluster/kv/meta/snapshot_catalog.h). */
@@ -524,12 +522,12 @@ enum snapshot_op {
 #define SNAPSHOT_USAGE_FIELDS(F, L)       F(U16, shard) F(BYTES, numbers) F(BYTES, cursor)
 #define SNAPSHOT_USAGE_REPLY_FIELDS(F, L) F(U16, status) F(U64, bytes) F(BYTES, next)
 
-/* A moment of all groups (cluster/node/moment.h), from LEVEL_5 on; `name` is the moment's. HOLD: the
+/* A moment of all groups (cluster/node/moment.h); `name` is the moment's. HOLD: the
  * group's leader logs no new change of keys from now on, or again (let_go, answered by STATUS). HELD:
  * term and number name this very hold; quiet: what was under way has ended. MARK: of that hold; the
  * leader logs a KV_CMD_MOMENT with ENTRY (until: shards that came later do not count), and the hold
  * ends. KEEP: of any node: somebody still wants what it kept, or no longer (let_go). READ: rows of a
- * shard behind key `after`, values of versions up to `since` left out. BODIES (LEVEL_7): as READ, but the
+ * shard behind key `after`, values of versions up to `since` left out. BODIES: as READ, but the
  * rows are those of a KV_SCAN_BODIES. */
 #define MOMENT_HOLD_FIELDS(F, L)  F(U32, gid) F(U64, name) F(U8, let_go)
 #define MOMENT_HELD_FIELDS(F, L)  F(U64, term) F(U64, number) F(U8, quiet)
@@ -540,15 +538,15 @@ enum snapshot_op {
 #define MOMENT_READ_FIELDS(F, L)                                                                   \
     F(U32, gid) F(U64, name) F(U16, shard) F(U64, since) F(BYTES, after)
 #define MOMENT_ROWS_FIELDS(F, L) F(U16, status) F(U8, end) L(kv_pair, rows, SCAN_ENTRIES_MAX)
-/* LEVEL_7, in place of ROWS: the next row's value is lost on this replica. version: 0 if that is lost, too. */
+/* In place of ROWS: the next row's value is lost on this replica. version: 0 if that is lost, too. */
 #define MOMENT_LOST_FIELDS(F, L) F(U16, status) F(BYTES, key) F(U64, version)
 
-/* From LEVEL_7 on: the keys whose values a replica has lost (cluster/kv/lost/lost_keys.h). Any member answers
+/* The keys whose values a replica has lost (cluster/kv/lost/lost_keys.h). Any member answers
  * for one piece, from `cursor` on (empty: the first); `next` is empty after the last piece. */
 #define LOST_LIST_FIELDS(F, L) F(U32, gid) F(BYTES, cursor)
 #define LOST_KEYS_FIELDS(F, L) F(U16, status) F(BYTES, next) L(lost_key, keys, SCAN_ENTRIES_MAX)
 
-/* Connections through a third node (detour.h), from LEVEL_7 on. ASK: would you forward to `node`? OFFER
+/* Connections through a third node (detour.h). ASK: would you forward to `node`? OFFER
  * answers; started: as in that node's hello. OPEN and PROBE come in place of a hello. OPEN: forward this
  * connection (net.h), if that process still runs there; started 0: any. PROBE is sent back once. PING: the
  * dialer tells the target that this connection goes through `via`, and gets a STATUS. LIST: the detours
@@ -561,7 +559,7 @@ enum snapshot_op {
 #define DETOUR_LIST_FIELDS(F, L)       F(U8, unused)
 #define DETOUR_LIST_REPLY_FIELDS(F, L) F(U16, status) L(detour_report, all, CONNECTIONS_MAX)
 
-/* Who makes the load, and who removed a name (cluster/activity/README.md), from LEVEL_8 on. REPORT: of a mount to
+/* Who makes the load, and who removed a name (cluster/activity/README.md). REPORT: of a mount to
  * group 0's leader, answered by STATUS; now: by the clock that dates its records. TOP: the recent reports that a
  * node has. ENTRY: in a node's ring; dropped: records that could not be stored before it. FIND and FOUND:
  * cluster/activity/search.h. FILES_FROM: a FILES that names the calling process. */

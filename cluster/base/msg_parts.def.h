@@ -24,12 +24,12 @@ enum kv_read_op {
     KV_SCAN_SINCE = 4,   /* as KV_SCAN_ALL, but values of versions up to `off` are left out */
     KV_SCAN_BODIES = 5,  /* keys and versions; in place of a value the name of its body, or nothing. Keys
                             with the same name share their value. May find no keys at all in a shard
-                            that shares no body. LEVEL_7 */
+                            that shares no body */
 };
 enum kv_scan_off {
     KV_SCAN_ALL = 0,
     KV_SCAN_VERSIONS = 1, /* keys and versions; a version lies with its value, which is read */
-    KV_SCAN_KEYS = 2,     /* keys alone, with version 0; LEVEL_2 */
+    KV_SCAN_KEYS = 2,     /* keys alone, with version 0 */
 };
 enum kv_write_op {
     KV_PUT = 1,          /* key := value */
@@ -41,12 +41,12 @@ enum kv_write_op {
     KV_MAX64 = 7,        /* le64 at offset arg = max(it, le64 in value); absent key: FAILED */
     KV_TIME64 = 8,       /* le64 at offset arg = the entry's timestamp (ns); absent key: FAILED */
     /* ADD64 and the like on a key created earlier in the same transaction are fine. */
-    /* Of the session's delegation of shard `key` (delegation.h); LEVEL_6: */
+    /* Of the session's delegation of shard `key` (delegation.h): */
     KV_TAKE = 9,    /* creates or extends it by the claim in value, and sets dirty */
     KV_CLEAN = 10,  /* clears dirty, if its epoch is arg */
     KV_RETURN = 11, /* deletes it, if its epoch is arg */
     /* Makes [key, hi) a copy of the range whose keys begin with `value` instead, as that is in
-     * snapshot arg (0: now). See txn_clone in cluster/client/client.h; LEVEL_6. */
+     * snapshot arg (0: now). See txn_clone in cluster/client/client.h. */
     KV_CLONE = 12,
 };
 
@@ -153,7 +153,7 @@ enum replica_state {
     F(BYTES, zone)
 #define SHARD_SIZE_FIELDS(F, L)   F(U16, shard) F(U32, gid) F(U64, bytes)
 #define REPLICA_STEP_FIELDS(F, L) F(U32, gid) F(U32, from) F(U32, to)
-/* shard_row.gone. DAMAGED, from LEVEL_7 on: a body with lost pages (cluster/kv/lost/lost_body.h). */
+/* shard_row.gone. DAMAGED: a body with lost pages (cluster/kv/lost/lost_body.h). */
 enum { ROW_THERE = 0, ROW_GONE = 1, ROW_DAMAGED = 2 };
 #define GROUP_ID_FIELDS(F, L)     F(U32, gid)
 #define SHARD_ID_FIELDS(F, L)     F(U16, shard)

@@ -4,7 +4,7 @@
 
 #include "cluster/base/msg.def.h"
 
-/*  name, type number, field list (30 and 33 were raft's before its messages shared frames) */
+/*  name, type number, field list (30, 31, 33 and 85 are retired) */
 #define MSG_LIST(X)                                                                                \
     X(hello, 1, HELLO_FIELDS)                                                                      \
     X(status, 2, STATUS_FIELDS)                                                                    \
@@ -35,7 +35,6 @@
     X(readiness, 115, READINESS_FIELDS)                                                            \
     X(readiness_reply, 116, READINESS_REPLY_FIELDS)                                                \
     X(leader_move, 24, LEADER_MOVE_FIELDS)                                                         \
-    X(snap_chunk, 31, SNAP_CHUNK_FIELDS)                                                           \
     X(snap_ack, 32, SNAP_ACK_FIELDS)                                                               \
     X(snap_delta, 125, SNAP_DELTA_FIELDS)                                                          \
     X(snap_need, 126, SNAP_NEED_FIELDS)                                                            \
@@ -174,7 +173,6 @@
     X(shard_move, 82, SHARD_MOVE_FIELDS)                                                           \
     X(shard_stage, 83, SHARD_STAGE_FIELDS)                                                         \
     X(shard_install, 84, SHARD_INSTALL_FIELDS)                                                     \
-    X(shard_pull, 85, SHARD_PULL_FIELDS)                                                           \
     X(shard_piece, 86, SHARD_PIECE_FIELDS)                                                         \
     X(shard_stream, 211, SHARD_STREAM_FIELDS)                                                      \
     X(shard_stream_reply, 212, SHARD_STREAM_REPLY_FIELDS)                                          \

@@ -7,7 +7,7 @@
  * asker compares: it asks every node for its hashes. Where they differ, it asks for the hashes of
  * ever smaller ranges of the same state. It repeats each question until the answer is ready; the same
  * bytes are the same question. Until then the answer has one piece, with the shard that the hashing has
- * reached and its bytes so far; older nodes send none.
+ * reached and its bytes so far.
  *
  * A node reads only while it is asked: it pauses after CHECK_PAUSE_MS without a question, and at once
  * when the asker's connection ends. Views and hashes are in memory only. They go CHECK_KEEP_MS after

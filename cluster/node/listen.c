@@ -2,7 +2,6 @@
 #include "cluster/node/listen.h"
 #include "cluster/base/proto/delegation.h"
 #include "cluster/kv/snapshot/clone.h"
-#include "cluster/base/level.h"
 #include "cluster/node/write/invalidate.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/part.h"
@@ -154,8 +153,6 @@ int serve_listen(struct conn *c, uint64_t id, struct bytes body)
         return -ERR_INVALID;
     if (c->read_only)
         return -ERR_DENIED;
-    if (node_level(n) < LEVEL_2)
-        return -ERR_BUSY; /* its row may not be logged yet */
     struct group *g = group_asked(c, id, m.gid);
     if (!g)
         return 0;

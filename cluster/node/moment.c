@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/moment.h"
-#include "cluster/base/level.h"
 #include "cluster/kv/view.h"
 #include "cluster/node/hold.h"
 #include "cluster/node/link/request.h"
@@ -29,7 +28,7 @@ int serve_moment_hold(struct conn *c, uint64_t id, struct bytes body)
         hold_release(g, owner);
         return done(c, id);
     }
-    int err = node_level(c->node) < LEVEL_5 ? -ERR_FORMAT : hold_begin(g, owner);
+    int err = hold_begin(g, owner);
     if (err == 0)
         hold_answer(g, c, id);
     return err;
@@ -127,7 +126,7 @@ static int serve_rows(struct conn *c, uint64_t id, unsigned type, struct bytes b
                                &reply.rows, &reply.n_rows, &end);
     if (err == STORE_MISS)
         return cold_read_park_frame(g, c, id, type, body);
-    if (err == STORE_LOST && lost.key.n > 0 && c->level >= LEVEL_7) {
+    if (err == STORE_LOST && lost.key.n > 0) {
         const struct msg_moment_lost told = {ERR_CORRUPT, lost.key, lost.version};
         CONN_ANSWER(n, c->token, moment_lost, id, &told);
         return 0;

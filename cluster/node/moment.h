@@ -33,7 +33,7 @@
  *   since the hold became quiet (moment_entry.until). So the group served it at T, and no other did.
  *   A shard that is changing owners belongs to no view, and the caller starts over.
  *
- * The proof does not depend on clocks. Administrators only, from LEVEL_5 on.
+ * The proof does not depend on clocks. Administrators only.
  */
 #pragma once
 

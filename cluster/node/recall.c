@@ -214,7 +214,7 @@ static void evict_if_due(struct group *g, const struct recall *r)
     }
     h->evict_at = n->now + TICKS(AGAIN_MS);
     enc_session_close(&e, &m);
-    (void)ask_command(n, 0, session_time_out_command(n), enc_view(&e), AGAIN_MS, on_evicted, NULL);
+    (void)ask_command(n, 0, KV_CMD_SESSION_TIME_OUT, enc_view(&e), AGAIN_MS, on_evicted, NULL);
 }
 
 /* Advances one recall. The end of a lease is measured by the clock, not in ticks. */

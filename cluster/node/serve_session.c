@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What clients ask about sessions: group 0 has them. */
-#include "cluster/base/level.h"
 #include "cluster/kv/retained.h"
 #include "cluster/node/link/route.h"
 #include "cluster/node/listen.h"
@@ -217,10 +216,7 @@ int serve_loss_report(struct conn *c, uint64_t id, struct bytes body)
         return MALFORMED;
     if (c->read_only)
         return -ERR_DENIED;
-    struct group *g = session_group(c);
-    if (group_is_leader(g) && node_level(c->node) < LEVEL_8)
-        return -ERR_BUSY;
-    return group_propose_for(g, c, id, KV_CMD_LOSS_REPORT, body);
+    return group_propose_for(session_group(c), c, id, KV_CMD_LOSS_REPORT, body);
 }
 
 struct session_telling {

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/session.h"
-#include "cluster/base/level.h"
 #include "cluster/base/text/key_text.h"
 #include "cluster/node/link/conn.h"
+#include "cluster/node/member/level_floor.h"
 #include "cluster/node/part.h"
 
 struct session_clock {
@@ -189,18 +189,13 @@ static gboolean is_gone(gpointer key, gpointer value, gpointer arg)
     return !kv_has_session(s->group->kv, *(const uint64_t *)key);
 }
 
-enum kv_command session_time_out_command(const struct node *n)
-{
-    return node_level(n) >= LEVEL_8 ? KV_CMD_SESSION_TIME_OUT : KV_CMD_SESSION_CLOSE;
-}
-
 static void session_expire(struct session_clock *s, uint64_t client)
 {
     CLEANUP(enc_finish) struct enc e = {0};
     const struct msg_session_close m = {client};
     enc_session_close(&e, &m);
     node_log(s->group->node, LOG_INFO, "expire client=%" G_GUINT64_FORMAT, client);
-    group_propose(s->group, session_time_out_command(s->group->node), enc_view(&e), NULL);
+    group_propose(s->group, KV_CMD_SESSION_TIME_OUT, enc_view(&e), NULL);
 }
 
 /* Should the entry be lost, it is proposed again when another third has passed. */
@@ -221,7 +216,7 @@ static void log_silence(struct session_clock *s, uint64_t client)
 static void sessions_house(struct group *g)
 {
     struct session_clock *s = g->sessions;
-    if (g->gid != 0 || !g->leading || group_is_full(g))
+    if (g->gid != 0 || !g->leading || group_is_full(g) || !level_floor_is_passed(g->node))
         return;
     g_hash_table_foreach_remove(s->heard, is_gone, s);
     struct search search = {s, g_array_new(FALSE, FALSE, sizeof(uint64_t))};

@@ -18,8 +18,6 @@
 
 extern const struct replica_part session_part;
 
-/* The command that ends a session for its silence, at the present feature level. */
-enum kv_command session_time_out_command(const struct node *n);
 /* The session was heard, over a connection that speaks `level`. */
 void session_heard(struct session_clock *s, uint64_t client, unsigned level);
 /* A KEEPALIVE came. True: the session's silence is in the log, or soon will be, so the KEEPALIVE

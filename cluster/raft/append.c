@@ -353,7 +353,7 @@ void raft_handle_heartbeat(struct raft *r, const struct raft_msg *m)
     if (m->log_term > 0 && raftlog_term_at(&r->log, m->commit) == m->log_term)
         r->matched = MAX(r->matched, m->commit);
     raft_set_commit(r, MIN(m->commit, r->matched));
-    r->needed = m->hint > 0 ? m->hint : r->commit + 1; /* an older leader keeps nothing either */
+    r->needed = MAX(m->hint, 1);
     raft_send(r, (struct raft_msg){.type = RAFT_HEARTBEAT_RESP,
                                    .to = m->from,
                                    .term = r->hard.term,

@@ -109,7 +109,7 @@ struct raft_msg {
     bool suspect;     /* answers: count this for nothing, but beside one other voter (repair.c) */
     unsigned promise; /* HEARTBEAT_RESP: I vote for nobody for so many ticks (lease.c); 0: I may */
     raft_index hint;  /* rejecting APPEND_RESP: fast conflict back-up (paper 5.3, end);
-                         HEARTBEAT_RESP: match; HEARTBEAT: raft_status.needed, 0: not told */
+                         HEARTBEAT_RESP: match; HEARTBEAT: raft_status.needed */
     raft_term hint_term;
     uint64_t read_round; /* HEARTBEAT(_RESP): newest read round; READ(_RESP): the follower's; never
                             reused; REPAIR(_RESP): of the suspect's life */

@@ -20,7 +20,6 @@ fuzz_targets = {
   'binary': [[], [mr_base_dep]],
   'page_map': [[], [store_dep]],
   'blob_file': [[], [store_dep]],
-  'image': [['no_crc.c'], [store_dep]],
   'delta': [['no_crc.c'], [store_mem_dep]],
   'backup': [['no_crc.c'], [backup_stream_dep]],
   'load_samples': [['no_crc.c', '../../cluster/web/load_samples.c'], [survey_dep]],

@@ -23,7 +23,7 @@ runs_of() {
     stderr) echo 1000 ;;
     commands | backup) echo 2000 ;;
     log | glob | table | activity) echo 4000 ;;
-    raft | spec | image) echo 10000 ;;
+    raft | spec) echo 10000 ;;
     *) echo 30000 ;;
     esac
 }

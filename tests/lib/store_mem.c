@@ -46,19 +46,10 @@ static void image_free(gpointer p)
     g_free(i);
 }
 
-static void partial_free(gpointer p)
-{
-    struct partial *i = p;
-    enc_finish(&i->tag);
-    enc_finish(&i->stream);
-    g_free(i);
-}
-
 struct store_mem_disk *store_mem_disk_create(void)
 {
     struct store_mem_disk *d = g_new0(struct store_mem_disk, 1);
     d->images = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, image_free);
-    d->partials = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, partial_free);
     d->files = files_mem_create();
     d->bad_values =
         g_hash_table_new_full(g_bytes_hash, g_bytes_equal, (GDestroyNotify)g_bytes_unref, NULL);
@@ -70,7 +61,6 @@ void store_mem_disk_destroy(struct store_mem_disk *d)
     if (!d)
         return;
     g_hash_table_destroy(d->images);
-    g_hash_table_destroy(d->partials);
     g_hash_table_destroy(d->bad_values);
     files_mem_destroy(d->files);
     g_free(d);

@@ -8,7 +8,6 @@
 
 struct store_mem_disk {
     GHashTable *images;        /* char *dir -> struct image */
-    GHashTable *partials;      /* char *dir -> struct partial */
     struct store_files *files; /* page files; checkpoints, and what is received as a delta */
     GHashTable *bad_values;    /* GBytes: the keys of values that cannot be read */
     enum store_mem_room room;
@@ -21,11 +20,6 @@ struct store_mem_disk {
 /* What is durable under a name. */
 struct image {
     struct tree *root;
-};
-
-/* The part of a stream that has been written to a directory. */
-struct partial {
-    struct enc tag, stream;
 };
 
 /* Makes this state the durable one of `dir`. Takes the root. */

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/sim/balancing.h"
 
-#include "cluster/base/level.h"
 #include "cluster/node/balance/balancer.h"
 #include "cluster/node/balance/move_batch.h"
 #include "cluster/node/member/records.h"
@@ -21,7 +20,7 @@ static struct group *set_mode(struct sim *s, const char *mode)
     struct group *done = NULL;
     for (unsigned i = 0; i < s->n; i++) {
         struct node *n = s->nodes[i].stopped ? NULL : s->nodes[i].node;
-        struct group *g0 = n && node_level(n) >= LEVEL_7 ? node_group(n, 0) : NULL;
+        struct group *g0 = n ? node_group(n, 0) : NULL;
         if (!g0 || !g0->leading || !group_is_leader(g0))
             continue;
         if (record_propose(g0, BALANCE_MODE_RECORD, bytes_str(mode)) == 0)

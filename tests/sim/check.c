@@ -245,8 +245,8 @@ static bool is_ask(unsigned type)
 static void note_chunk(struct sim_node *sn, struct bytes body)
 {
     struct arena CLEANUP(arena_finish) a = {0};
-    struct msg_snap_chunk m;
-    if (dec_snap_chunk(body, &a, &m) < 0)
+    struct msg_snap_delta m;
+    if (dec_snap_delta(body, &a, &m) < 0)
         return;
     if (m.data.n == 0 && !m.last) {
         sn->snap_asked = m.id;
@@ -292,7 +292,7 @@ void check_sent(struct sim_node *sn, unsigned to, struct bytes bytes)
     size_t used;
     if (frame_parse(bytes, &f, &used) < 0)
         return;
-    if (transfer_is_chunk(f.type)) {
+    if (f.type == MSG_snap_delta) {
         const size_t crc_bytes = f.type == MSG_snap_delta ? sizeof(uint32_t) : 0;
         sn->traffic.snap_bytes += bytes.n;
         note_chunk(sn, bytes_of(f.body.p, f.body.n - crc_bytes));

@@ -209,9 +209,8 @@ void check_mounts_session_ended(const struct sim_mount *m)
     if (contains(all->evicted, m->session))
         return;
     s->counters.stuck_holders_ended += s->now < m->stuck_until;
-    /* Where nodes are upgraded, HELD_UP may come too late. */
-    CHECK(s, m == all->victim || (s->profile.levels && all->trouble_until >= LONG_TIME),
-          "%s has lost its session, although it ran and reached all nodes", m->caller.name);
+    CHECK(s, m == all->victim, "%s has lost its session, although it ran and reached all nodes",
+          m->caller.name);
 }
 
 static bool cluster_is_troubled(struct sim *s)

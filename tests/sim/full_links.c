@@ -7,7 +7,6 @@
  *     full_links [PATTERN]   all scripts, or some; RAFTFS_SEED=n replays, RAFTFS_SIM_LOG=1 prints everything
  */
 #include <stdio.h>
-#include "cluster/base/level.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/wire.h"
 #include "tests/sim/load_script.h"
@@ -459,27 +458,12 @@ static void writes_go_on_if_the_last_node(struct sim *s, fault_fn *fault)
     hit_chain(s, LAST, fault);
 }
 
-/* --- levels ----------------------------------------------------------------------------------- */
-
-/* No node can go back once the level has risen. So a chain never meets a downgrade. */
-static void a_chain_begins_only_when_the_last_node_is_upgraded(struct sim *s)
-{
-    const struct watch *w = s->user;
-    struct sim_node *old = sim_node(s, NODES);
-    run_one(s, 0, 40);
-    CHECK(s, w->relayed_at == 0, "an append was relayed beside an older node");
-    old->level_max = 0;
-    host_leave(old, 0);
-    AWAIT(s, SEC(30), is_chained(s));
-}
-
 /* --- runs ------------------------------------------------------------------------------------- */
 
 struct script {
     const char *name;
     void (*play)(struct sim *s);
-    unsigned groups;    /* besides group 0 */
-    unsigned level_max; /* of the last node */
+    unsigned groups; /* besides group 0 */
     void (*play_with)(struct sim *s, fault_fn *fault);
     fault_fn *fault;
 };
@@ -528,7 +512,6 @@ static const struct script scripts[] = {
     {WITH(writes_go_on_if_the_last_node, gets_a_slow_disk)},
     {WITH(writes_go_on_if_the_last_node, gets_a_hung_disk)},
     {WITH(writes_go_on_if_the_last_node, gets_a_full_disk)},
-    {PLAY(a_chain_begins_only_when_the_last_node_is_upgraded), .level_max = LEVEL_8},
 };
 
 static void run(uint64_t seed, const struct script *script)
@@ -538,7 +521,6 @@ static void run(uint64_t seed, const struct script *script)
                                   (struct profile){.nodes = NODES, .groups = script->groups});
     s->user = &watch;
     s->on_message = on_message;
-    sim_node(s, NODES)->level_max = script->level_max;
     printf("%s:", script->name);
     script_set_up(s);
     begin_watch(s);

@@ -2,7 +2,6 @@
 #include "tests/sim/healing.h"
 
 #include <stdio.h>
-#include "cluster/base/level.h"
 #include "cluster/base/placement/placement.h"
 #include "cluster/base/proto/heal_state.h"
 #include "cluster/node/link/peer.h"
@@ -233,11 +232,11 @@ bool healing_settled(struct sim *s)
     return !s->healing || (kv && !records_find(kv_record_table(kv), bytes_str(HEAL_RECORD)));
 }
 
-/* Every group goes on without it, and all nodes speak the level of healing. */
+/* Every group goes on without it. */
 static bool may_lose(const struct sim *s, unsigned id)
 {
     for (unsigned i = 0; i < s->n; i++)
-        if (!s->nodes[i].node || node_level(s->nodes[i].node) < LEVEL_6)
+        if (!s->nodes[i].node)
             return false;
     for (uint32_t gid = 1; gid <= s->profile.groups; gid++)
         if (check_conf_is_voter(&s->healing->conf[gid], id) && s->healing->conf[gid].n_voters < 3)
@@ -301,7 +300,6 @@ void healing_lose_node(struct sim *s)
     if (!h || s->profile.members)
         return;
     sim_settle(s);
-    sim_step(s, s->now + SEC(2)); /* the level rises after the last upgrade; may_lose needs it */
     unsigned id = 1 + (unsigned)rng_below(&h->rng, s->n);
     if (!may_lose(s, id) || !healing_settled(s))
         return;

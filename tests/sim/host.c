@@ -4,6 +4,7 @@
 #include "cluster/base/log.h"
 #include "cluster/base/level.h"
 #include "cluster/node/impl.h"
+#include "tests/lib/old_values.h"
 #include "tests/sim/bulk.h"
 #include "tests/sim/disk.h"
 #include "tests/sim/healing.h"
@@ -334,6 +335,8 @@ static unsigned rows_held(struct sim *s)
     return rng_below(r, 2) ? 1 : rng_below(r, 2) ? 8 : 0;
 }
 
+#define OLD_VALUES_UNTIL SEC(4)
+
 /* Each restart may be an upgrade, and once the faults are over it is. A node that joins is new. */
 static unsigned level_max(struct sim_node *sn)
 {
@@ -343,7 +346,22 @@ static unsigned level_max(struct sim_node *sn)
     bool restarts = sn->life > 0 && (s->quiet || rng_below(&s->reads_rng, 2));
     sn->upgraded = sn->joins || restarts;
     s->counters.upgrades += restarts && !sn->joins;
-    return sn->upgraded ? 0 : LEVEL_1;
+    return sn->upgraded ? 0 : LEVEL_OLDEST;
+}
+
+static void end_old_values(struct sim *s UNUSED, struct event *e)
+{
+    old_values_keep(e->node->node, false);
+}
+
+/* A cluster that is upgraded may have stores from any release. */
+static void begin_with_old_values(struct sim_node *sn)
+{
+    const struct sim *s = sn->sim;
+    if (!sn->node || !s->profile.levels || s->now >= OLD_VALUES_UNTIL)
+        return;
+    old_values_keep(sn->node, true);
+    sim_post_node(sn, EVENT_NEW(struct event, end_old_values), OLD_VALUES_UNTIL - s->now);
 }
 
 void host_start(struct sim_node *sn)
@@ -410,6 +428,7 @@ void host_start(struct sim_node *sn)
     trace_line(s, "n%u starts", sn->id);
     struct start st = {.config = &config, .env = &env};
     start_node(sn, &st);
+    begin_with_old_values(sn);
 }
 
 static void drop_stalled(struct sim_node *sn)

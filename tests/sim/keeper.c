@@ -167,7 +167,7 @@ static void name_lease(const struct sim_keeper *p, struct client_request *r)
 {
     struct sim *s = p->client->sim;
     uint32_t gid = p->owners[request_shard(r) % SIM_SHARDS];
-    if (r->txn.n_writes > 0 || s->profile.levels || s->now >= p->ears[gid].lease_until)
+    if (r->txn.n_writes > 0 || s->now >= p->ears[gid].lease_until)
         return;
     r->lease_gid = gid;
     r->lease_term = p->ears[gid].term;

@@ -527,7 +527,7 @@ static bool costs_connection(struct sim *s, const struct sim_conn *c, struct byt
     if (s->quiet)
         return false;
     return rng_chance(r, p->conn_break) || (client && rng_chance(r, p->client_break)) ||
-           (transfer_is_chunk(frame_type(frame)) && rng_chance(r, p->snap_break));
+           (frame_type(frame) == MSG_snap_delta && rng_chance(r, p->snap_break));
 }
 
 static int op_send(struct net_conn *nc, struct bytes frame)

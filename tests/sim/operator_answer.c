@@ -180,13 +180,6 @@ static bool refuses_slow_leader(const struct task *t, const struct msg_status *m
     return t->kind == TASK_MOVE && m->status == ERR_DENIED && detail_has(m, "slow disk or link");
 }
 
-/* The feature level rises only while all members are up, so a cluster that grows without a pause can
- * have as many learners as its level allows. */
-static bool awaits_level(const struct task *t, const struct msg_status *m)
-{
-    return t->kind == TASK_ADD && m->status == ERR_TOO_BIG && detail_has(m, "need feature level");
-}
-
 static void check_claim(struct sim *s, const struct task *t)
 {
     const struct raft_conf *conf = check_conf_committed(s);
@@ -303,7 +296,7 @@ static void on_status(struct sim_operator *o, struct task *t, const struct msg_s
     }
     /* A leader that was stopped, and is none any more, may not know of an addition. */
     bool stale = t->kind == TASK_REMOVE && m->status == ERR_NOT_FOUND;
-    CHECK(s, stale || awaits_level(t, m) || is_passing(m->status),
+    CHECK(s, stale || is_passing(m->status),
           "an operator's request about node %u is answered %s", t->node, err_name(m->status));
     if (m->status == ERR_NOT_LEADER)
         o->target = m->leader >= 1 && m->leader <= s->n ? m->leader : operator_some_node(o);

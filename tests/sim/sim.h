@@ -44,7 +44,7 @@
 /* With this one members catch up from the log on disk (archive.c). */
 #define SIM_SEED_ARCHIVE (UINT64_C(1) << 50)
 
-/* With this one the first nodes are of an older release, and are upgraded in some restart. */
+/* With this one the first nodes are of the previous release, and are upgraded in some restart. */
 #define SIM_SEED_LEVELS (UINT64_C(1) << 45)
 
 /* With this one the nodes scrub all the time, and stores go bad (rot.c). */

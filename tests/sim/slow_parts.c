@@ -7,7 +7,6 @@
  *     slow_parts PATTERN   all that match; RAFTFS_SEED=n replays, RAFTFS_SIM_LOG=1 prints everything
  */
 #include <stdio.h>
-#include "cluster/base/level.h"
 #include "tests/sim/slow_script.h"
 
 #define NOTICE  SEC(10) /* of load, until a slow node is named and leads nothing */
@@ -38,9 +37,8 @@ struct script {
     const char *name;
     void (*play)(struct sim *s, const struct script *c);
     const struct defect *defect;
-    unsigned nodes;     /* 0: three */
-    unsigned old_nodes; /* the last ones have level 9 */
-    unsigned groups;    /* besides group 0 */
+    unsigned nodes;  /* 0: three */
+    unsigned groups; /* besides group 0 */
     unsigned heal_after_s;
     bool at_follower;
     enum onset onset;
@@ -49,7 +47,7 @@ struct script {
 /* The node that gets the defect. When a script begins, it leads group 0 unless at_follower is set. */
 static unsigned victim(const struct sim *s, const struct script *c)
 {
-    return 1 + (unsigned)(s->options.seed % (s->n - c->old_nodes));
+    return 1 + (unsigned)(s->options.seed % s->n);
 }
 
 static void set_all(struct sim *s, const struct defect *d)
@@ -456,29 +454,6 @@ static void hand_overs_grow_logarithmically_under_slow_flaps(struct sim *s, cons
     flap(s, c, 5, 2 * VERDICT + NOTICE, 3);
 }
 
-/* --- older nodes ------------------------------------------------------------------------------ */
-
-static void a_slow_leader_is_named_beside_an_older_node(struct sim *s, const struct script *c)
-{
-    set_defect(s, victim(s, c), &slow_syncs);
-    expect_named_and_deposed(s, victim(s, c), &slow_syncs);
-}
-
-/* Nobody sends it figures to compare with. */
-static void the_only_new_node_gets_no_verdict_for(struct sim *s, const struct script *c)
-{
-    start_load(s, c->defect);
-    set_parts(s, victim(s, c), c->defect);
-    expect_no_term_for(s, NOTICE);
-}
-
-static void nothing_changes_if_an_older_follower_has(struct sim *s, const struct script *c)
-{
-    start_load(s, c->defect);
-    set_parts(s, s->n, c->defect);
-    expect_no_term_for(s, NOTICE);
-}
-
 /* --- runs ------------------------------------------------------------------------------------- */
 
 #define PLAY(f)       .name = #f, .play = f
@@ -522,10 +497,6 @@ static const struct script scripts[] = {
     {PLAY(a_node_leads_again_after_it_has_recovered), .groups = 3},
     {PLAY(a_disk_that_flaps_quickly_costs_one_hand_over)},
     {PLAY(hand_overs_grow_logarithmically_under_slow_flaps)},
-    {PLAY(a_slow_leader_is_named_beside_an_older_node), .nodes = 5, .old_nodes = 1},
-    {WITH(the_only_new_node_gets_no_verdict_for, varying_syncs), .old_nodes = 2},
-    {WITH(the_only_new_node_gets_no_verdict_for, a_slow_link), .old_nodes = 2},
-    {WITH(nothing_changes_if_an_older_follower_has, a_slow_link), .old_nodes = 1},
 };
 
 struct suite {
@@ -544,8 +515,6 @@ static void run(struct suite *suite, const struct script *c)
                                                   .heal_after_s = c->heal_after_s});
     const unsigned id = victim(s, c), leader = c->at_follower ? id % s->n + 1 : id;
     printf("%s:", c->name);
-    for (unsigned i = 0; i < c->old_nodes; i++)
-        sim_node(s, s->n - i)->level_max = LEVEL_9;
     if (c->onset == FROM_THE_START)
         set_defect(s, id, c->defect);
     trial_set_up(s);

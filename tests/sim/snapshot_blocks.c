@@ -6,7 +6,6 @@
  *
  * A key is the shard, 'p', the writer, the file and the block. So they lie behind accounts and lists.
  */
-#include "cluster/base/level.h"
 #include "cluster/node/replica/group.h"
 #include "tests/sim/mount.h"
 #include "tests/sim/snapshots.h"
@@ -280,7 +279,7 @@ static void begin(struct block_writer *w)
         add_read(w, call, block, pages_go_bad(all->sim) ? NO_BYTES : WHOLE);
     if (fills) {
         write_fillers(w, call);
-    } else if (snapshots_chance(all, 4) && mounts_have_level(all->sim, LEVEL_6)) {
+    } else if (snapshots_chance(all, 4)) {
         clone_file(w, call, next, block);
     } else {
         write_block(w, call, next, block);

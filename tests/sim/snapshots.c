@@ -1,13 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The profile of a run with snapshots, its administrator, and its end. */
-#include "cluster/base/level.h"
 #include "tests/sim/snapshots.h"
 #include "cluster/kv/meta/snapshot_catalog.h"
 #include "cluster/node/replica/group.h"
 #include "tests/sim/mount.h"
 
 #define MARK_DELAY    MS(200) /* at most */
-#define LEVEL_WITHIN  SEC(20) /* after the faults; or some node is never upgraded */
 #define FINISH_WITHIN SEC(60) /* each step of the end, with several leaders' duties in a row */
 
 /* --- the profile ------------------------------------------------------------------------------ */
@@ -227,10 +225,7 @@ static void run_take(struct sim_snapshots *all)
         end_take(all);
     if (all->take || all->phase != SNAPSHOTS_RUNNING || s->now < all->take_at)
         return;
-    if (mounts_have_level(s, LEVEL_6))
-        begin_take(all);
-    else if (s->profile.levels && s->now > s->profile.fault_time + LEVEL_WITHIN)
-        all->phase = SNAPSHOTS_RESTING;
+    begin_take(all);
 }
 
 /* Otherwise the groups log their marks so close together that no write could come between them. */

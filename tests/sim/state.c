@@ -351,26 +351,6 @@ static int maker_replace(struct store_maker *m, const char *from, const char *to
     return sn->mem_stores->replace(sn->mem_stores, from, to);
 }
 
-static struct store_image *maker_image_open(struct store_maker *m, const char *dir)
-{
-    struct store_maker *real = owner_of(m)->mem_stores;
-    return real->image_open(real, dir);
-}
-
-static int maker_image_create(struct store_maker *m, const char *dir, struct bytes tag,
-                              struct store_image **ret)
-{
-    struct store_maker *real = owner_of(m)->mem_stores;
-    return real->image_create(real, dir, tag, ret);
-}
-
-static int maker_image_resume(struct store_maker *m, const char *dir, struct arena *a,
-                              struct bytes *ret_tag, uint64_t *ret_offset, struct store_image **ret)
-{
-    struct store_maker *real = owner_of(m)->mem_stores;
-    return real->image_resume(real, dir, a, ret_tag, ret_offset, ret);
-}
-
 static int maker_peek(struct store_maker *m, const char *dir, struct bytes key, struct arena *a,
                       struct bytes *ret)
 {
@@ -489,9 +469,6 @@ void state_init(struct sim_node *sn)
     m->maker.reads_ended = maker_reads_ended;
     m->maker.poll = maker_poll;
     m->maker.drain = maker_drain;
-    m->maker.image_open = maker_image_open;
-    m->maker.image_create = maker_image_create;
-    m->maker.image_resume = maker_image_resume;
     m->maker.free = maker_free;
     sn->stores = &m->maker;
     cold_init(sn);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Damaged tables: rows of a running replica's store cannot be read any more, or the store is gone after
- * a power loss. Where the members stay and none is of an older release, that hits up to all voters
+ * a power loss. Where the members stay, that hits up to all voters
  * but one at once. That one has all that is committed and the scrub trusts it, so after the faults
  * every replica must become sound, and none may be a suspect on the way.
  */
@@ -96,8 +96,7 @@ void tables_logged(struct sim_node *sn, const char *text)
     sn->rebuilt[gid] = true;
     if (!strstr(text, "filled by its leader"))
         return;
-    CHECK(s, s->profile.levels || sn->had_rot[gid], "node %u drops its log of group %u", sn->id,
-          gid);
+    CHECK(s, sn->had_rot[gid], "node %u drops its log of group %u", sn->id, gid);
     sn->damaged = true;
 }
 
@@ -129,7 +128,7 @@ static bool members_stay(const struct sim *s, const struct raft_conf *conf)
 {
     const struct profile *p = &s->profile;
     struct msg_member_change pending[8];
-    return !p->homes && !p->levels && !s->healing && conf->n_outgoing == 0 &&
+    return !p->homes && !s->healing && conf->n_outgoing == 0 &&
            operators_pending(s, pending, ARRAY_LEN(pending)) == 0;
 }
 

@@ -142,7 +142,6 @@ static void go_on_taking(struct sim_taker *t)
     case CAPTURE_FAILED:
         s->counters.moments_failed++;
         trace_line(s, "no moment: %s", step.msg.text);
-        t->done |= t->last && step.err == -ERR_FORMAT; /* some node is never upgraded */
         rest(t);
         return;
     }

@@ -3,11 +3,6 @@
 #include <stdio.h>
 #include "tests/sim/sim.h"
 
-bool transfer_is_chunk(unsigned type)
-{
-    return type == MSG_snap_chunk || type == MSG_snap_delta;
-}
-
 static void count_reuse(struct sim_counters *c, const struct transfer_seen *before,
                         const struct transfer_seen *now)
 {

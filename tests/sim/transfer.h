@@ -13,5 +13,4 @@ struct transfer_seen {
     bool installed;
 };
 
-bool transfer_is_chunk(unsigned type);                       /* of a message */
 void transfer_logged(struct sim_node *sn, const char *text); /* sees each line of a node's log */

@@ -284,10 +284,10 @@ static void object_txn(struct sim_client *k, unsigned object, struct model_txn *
         range_txn(k, t);
 }
 
-/* Only keys that are units have turns, and the nodes of an old level know none. */
+/* Only keys that are units have turns. */
 static bool asks_for_turn(struct sim *s)
 {
-    return s->profile.units && !s->profile.levels && rng_below(&s->reads_rng, 4) == 0;
+    return s->profile.units && rng_below(&s->reads_rng, 4) == 0;
 }
 
 /* Only a turn in the second shard can delay a PREPARE, for the group of the first coordinates. */

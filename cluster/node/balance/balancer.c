@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/balance/balancer.h"
 
-#include "cluster/base/level.h"
 #include "cluster/node/balance/move_batch.h"
 #include "cluster/node/balance/disk_reports.h"
 #include "cluster/node/link/request.h"
@@ -72,7 +71,7 @@ static bool lacks_first_mode(const struct group *g0)
     return g0->node->config.balance_auto && record_applied(g0, BALANCE_MODE_RECORD).n == 0;
 }
 
-/* No mode can be recorded until all nodes of a new cluster have run. A script may be faster. */
+/* The stores of a cluster without a mode may be older than the planner. */
 static bool was_arranged_by_hand(const struct group *g0)
 {
     unsigned n;
@@ -86,7 +85,7 @@ static bool was_arranged_by_hand(const struct group *g0)
 
 int balancer_switch_to_manual(struct group *g0)
 {
-    if (node_level(g0->node) < LEVEL_7 || !(record_says_auto(g0) || lacks_first_mode(g0)))
+    if (!record_says_auto(g0) && !lacks_first_mode(g0))
         return 0;
     return set_mode(g0, BALANCE_MANUAL);
 }
@@ -225,8 +224,7 @@ static enum balance_phase look(struct group *g0)
 
 static void balancer_tick(struct group *g)
 {
-    if (g->gid != 0 || !g->leading || !group_is_leader(g) || node_level(g->node) < LEVEL_7 ||
-        g->applied < balancer_of(g)->proposed)
+    if (g->gid != 0 || !g->leading || !group_is_leader(g) || g->applied < balancer_of(g)->proposed)
         return;
     if (lacks_first_mode(g)) {
         (void)!set_mode(g, was_arranged_by_hand(g) ? BALANCE_MANUAL : BALANCE_AUTO);

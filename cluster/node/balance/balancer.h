@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * balancer.h - decides when the planner's moves run (move_batch.h), from LEVEL_7 on. At group 0's leader, on
+ * balancer.h - decides when the planner's moves run (move_batch.h). At group 0's leader, on
  * the node's thread.
  *
  * Either the planner places data or the administrator does; BALANCE_MODE_RECORD says who. A request that

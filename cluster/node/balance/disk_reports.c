@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/balance/disk_reports.h"
 
-#include "cluster/base/level.h"
 #include "cluster/node/balance/shard_sizes.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/request.h"
@@ -136,7 +135,7 @@ void disk_reports_take_healing(struct group *g0, uint32_t from, const struct msg
     struct reported_disk *d = slot_for(r, from);
     d->healing_at = g0->node->now;
     d->full = m->full != 0;
-    /* A node of level 6 sends no DISK_REPORT. It has taken what it keeps off `space` itself. */
+    /* A node that cannot measure its disk sends no DISK_REPORT. `space` is without what it keeps. */
     if (!is_recent(g0->node, d->at)) {
         d->node.room = MIN(m->space, CAPACITY_BYTES_MAX);
         d->node.kept = 0;
@@ -170,7 +169,7 @@ static void send_disk_report(struct group *g0)
     const struct peer *leader = peer_find(n, g0->leader);
     if (g0->leader == n->config.id) {
         take_disk_report(g0, n->config.id, &m);
-    } else if (leader && leader->link && leader->link->level >= LEVEL_7) {
+    } else if (leader && leader->link) {
         enc_reset(&n->out);
         FRAME(&n->out, disk_report, 0, &m);
         (void)conn_send(leader->link, enc_view(&n->out)); /* there is another in a second */

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/balance/move_batch.h"
 
-#include "cluster/base/level.h"
 #include "cluster/base/proto/heal_state.h"
 #include "cluster/node/balance/disk_reports.h"
 #include "cluster/node/member/heal.h"
@@ -259,8 +258,7 @@ static const char *shard_objection(struct watch *w, const struct capacity_group 
     if (home->n < move_batch_copies_due(w->g0, g->gid))
         return "the receiving group lacks a member";
     w->receiver_down |= n_up < home->n;
-    /* An older leader of the group would not wait with the hand-over. */
-    if (n_up < home->n && (w->overdue || node_level(w->g0->node) < LEVEL_8))
+    if (n_up < home->n && w->overdue)
         return "the receiver is down";
     return NULL;
 }

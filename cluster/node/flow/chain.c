@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/flow/chain.h"
-#include "cluster/base/level.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/member/fitness.h"
 #include "cluster/node/member/zone.h"
@@ -102,7 +101,7 @@ static uint64_t patience(const struct follower *f)
 static const char *follower_fault(const struct node *n, const struct follower *f)
 {
     const struct raft_progress_view *v = &f->view;
-    if (!f->peer || !reroute_is_direct(f->peer) || f->peer->link->level < LEVEL_9)
+    if (!f->peer || !reroute_is_direct(f->peer))
         return "a follower has no direct link";
     if (v->ticks_since_heard >= patience(f) * 4 * n->config.heartbeat_ticks)
         return "a follower is silent";
@@ -249,8 +248,7 @@ static void choose_route(struct group *g)
 {
     struct chain *c = g->chain;
     const struct node *n = g->node;
-    const bool pays = n->level >= LEVEL_9 && has_writers(c, n->now) && !one_lags(g) &&
-                      n->now < c->direct_rate_until &&
+    const bool pays = has_writers(c, n->now) && !one_lags(g) && n->now < c->direct_rate_until &&
                       c->direct_rate * n->config.election_ticks >= LARGE_ENTRY_BYTES &&
                       n->now >= MAX(c->crowded_until, c->paused_until);
     if (c->middle == RAFT_NONE && pays) {

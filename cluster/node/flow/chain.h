@@ -6,7 +6,7 @@
  * sends it once (raft_relay). But then every commit depends on the middle follower. So a group is chained
  * only while that pays and all is well:
  *
- * - It has three voters and no learner, all at LEVEL_9, directly linked and up to date.
+ * - It has three voters and no learner, all directly linked and up to date.
  * - The middle follower has no slow disk or link. The last one may, since no commit waits for it. Then
  *   the middle one's rate is not judged, for the leader has no better follower.
  * - They are in one zone, or in three.

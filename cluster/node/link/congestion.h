@@ -5,7 +5,7 @@
  * Heartbeats that wait behind appends cause elections. So the node dials a *control connection* to a member
  * whose link is congested. Every Raft message that may overtake appends is then sent on both. Raft tolerates
  * the duplicates, and loses nothing if the control connection dies. To the other side it is a HELLO_BULK
- * connection, which all releases accept.
+ * connection.
  *
  * It is not used while the link delivers nothing, or is a detour. Heartbeats would else protect a leader
  * that cannot replicate. It ends with the link. A link with little traffic costs no system call.

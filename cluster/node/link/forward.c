@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/link/forward.h"
-#include "cluster/base/level.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/member/membership.h"
@@ -87,8 +86,7 @@ static void serve_open(struct conn *c, struct bytes body)
 
 bool forward_first_frame(struct conn *c, unsigned type, struct bytes body)
 {
-    if (c->dialed || c->node->config.level_max < LEVEL_7 ||
-        (type != MSG_detour_open && type != MSG_detour_probe))
+    if (c->dialed || (type != MSG_detour_open && type != MSG_detour_probe))
         return false;
     if (!is_entitled(c)) {
         conn_close(c, LOG_WARN, "its certificate allows no detours");

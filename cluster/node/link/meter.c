@@ -12,7 +12,7 @@
 
 bool meter_covers(const struct peer *p)
 {
-    return peer_reports(p) && p->link->is_remote && !p->link->via && !p->link->closing;
+    return p && p->link && p->link->is_remote && !p->link->via && !p->link->closing;
 }
 
 uint32_t meter_lost(const struct net_backlog *before, const struct net_backlog *after)

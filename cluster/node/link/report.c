@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/link/report.h"
-#include "cluster/base/level.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/request.h"
 
@@ -8,14 +7,9 @@
 
 static const struct report none;
 
-bool peer_reports(const struct peer *p)
-{
-    return p && p->link && p->link->level >= LEVEL_10;
-}
-
 const struct report *report_latest(const struct peer *p)
 {
-    return peer_reports(p) && p->report.link == p->link->token ? &p->report : &none;
+    return p && p->link && p->report.link == p->link->token ? &p->report : &none;
 }
 
 bool peer_has_bad_link(const struct peer *p)
@@ -31,7 +25,7 @@ const struct msg_node_report *report_fresh(const struct node *n, const struct pe
 
 void report_send(struct node *n, const struct peer *p, const struct msg_node_report *m)
 {
-    if (!peer_reports(p))
+    if (!p || !p->link)
         return;
     enc_reset(&n->out);
     FRAME(&n->out, node_report, n->now, m);

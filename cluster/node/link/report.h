@@ -15,8 +15,8 @@
  *   link_loss        of that connection, in thousandths
  *   verdicts         its slow parts (base/proto/slow_part.h)
  *
- * A report holds until the next one, or until the link ends. An idle, fit node sends none, and neither does a
- * release before LEVEL_10. Reports also take the control connection, so the frame's id numbers them.
+ * A report holds until the next one, or until the link ends. An idle, fit node sends none.
+ * Reports also take the control connection, so the frame's id numbers them.
  */
 #pragma once
 
@@ -32,8 +32,7 @@ struct report {
     struct slow_verdict verdicts[SLOW_PARTS];
 };
 
-/* p may be NULL in these four. The results are never NULL, but all zero if there is no such report. */
-bool peer_reports(const struct peer *p);      /* it is linked, and knows the message */
+/* p may be NULL in these three. The results are never NULL, but all zero if there is no such report. */
 bool peer_has_bad_link(const struct peer *p); /* by its own verdict */
 const struct report *report_latest(const struct peer *p);
 const struct msg_node_report *report_fresh(const struct node *n, const struct peer *p);

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/link/reroute.h"
-#include "cluster/base/level.h"
 #include "cluster/node/link/conn.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/request.h"
@@ -22,7 +21,7 @@ bool reroute_is_connecting(const struct peer *p)
 bool reroute_is_direct(const struct peer *p)
 {
     const struct conn *c = p->link;
-    return c && !c->closing && !c->via && c->level >= LEVEL_7 && p->path.stalls == 0;
+    return c && !c->closing && !c->via && p->path.stalls == 0;
 }
 
 /* --- steps ------------------------------------------------------------------------------------ */

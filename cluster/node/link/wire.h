@@ -13,7 +13,7 @@ enum {
     WIRE_TRANSFER = 2,
     WIRE_SUSPECT = 8,
     WIRE_URGENT = 16,
-    /* Appends, from LEVEL_9 on. */
+    /* Of appends: */
     WIRE_RELAY_TO = 32,   /* pass it on to the node in `hint`; the entries lack their data */
     WIRE_RELAY_FROM = 64, /* it is from the leader in `hint` */
 };

@@ -5,7 +5,7 @@
 
 /* Within this time a first member dials each silent peer three times (link/peer.c). */
 #define LISTEN_MS 4000
-/* Other refusals have the same error code, but all releases use these words for this one. */
+/* Other refusals have the same error code, but only this one has these words. */
 #define REFUSAL_WORDS "another data directory"
 
 static bool is_new(const struct node *n)

@@ -1,19 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/member/cert_list.h"
 
-#include "cluster/base/level.h"
 #include "cluster/kv/meta/certs.h"
 #include "cluster/node/link/ask.h"
 #include "cluster/node/link/request.h"
+#include "cluster/node/member/level_floor.h"
 
 #define ASK_MS 900 /* over before the next attempt */
 
-/* Group 0, if it can take a command of this level now; else NULL. */
-static const struct group *ready_group(struct node *n, unsigned level)
+/* Group 0, if it can take a command now; else NULL. */
+static const struct group *ready_group(struct node *n)
 {
     const struct group *g0 = node_group(n, 0);
     const bool is_open = !n->starting && g0 && g0->kv && !group_is_paused(g0);
-    return is_open && g0->leader != RAFT_NONE && node_level(n) >= level ? g0 : NULL;
+    return is_open && g0->leader != RAFT_NONE && level_floor_is_passed(n) ? g0 : NULL;
 }
 
 static bool is_news(const struct group *g0, const struct client_cert *cert)
@@ -36,7 +36,7 @@ static void send_certs(struct node *n, struct msg_cert_register m)
 /* False: it is listed, waits already, or cannot be listed. */
 static bool enqueue(struct node *n, const struct client_cert *cert)
 {
-    const struct group *g0 = ready_group(n, LEVEL_9);
+    const struct group *g0 = ready_group(n);
     if (!n->unlisted) {
         n->unlisted = g_new(struct certs, 1);
         certs_init(n->unlisted);
@@ -50,7 +50,7 @@ static bool enqueue(struct node *n, const struct client_cert *cert)
 void cert_list_seen(struct node *n, const struct client_cert *cert)
 {
     struct client_cert one = *cert;
-    if (enqueue(n, cert) && ready_group(n, LEVEL_9))
+    if (enqueue(n, cert) && ready_group(n))
         send_certs(n, (struct msg_cert_register){1, &one});
 }
 
@@ -58,7 +58,7 @@ static void report_held_keys(struct node *n)
 {
     CLEANUP(enc_finish) struct enc value = {0};
     CLEANUP(enc_finish) struct enc request = {0};
-    const struct group *g0 = ready_group(n, LEVEL_6);
+    const struct group *g0 = ready_group(n);
     const struct msg_held_keys *held = g0 && n->env.held_keys ? n->env.held_keys(n->env.ctx) : NULL;
     if (!held)
         return;
@@ -76,7 +76,7 @@ static void report_held_keys(struct node *n)
 void cert_list_house(struct node *n)
 {
     report_held_keys(n);
-    const struct group *g0 = ready_group(n, LEVEL_9);
+    const struct group *g0 = ready_group(n);
     if (!g0 || !n->unlisted)
         return;
     const GArray *all = n->unlisted->all;
@@ -105,8 +105,6 @@ int serve_cert_register(struct conn *c, uint64_t id, struct bytes body)
         if (!client_cert_is_valid(&m.certs[i]))
             return -ERR_INVALID;
     struct group *g = group_asked(c, id, 0);
-    if (g && group_is_leader(g) && node_level(c->node) < LEVEL_9)
-        return -ERR_BUSY;
     return g ? group_propose_for(g, c, id, KV_CMD_CERTS, body) : 0;
 }
 

@@ -4,7 +4,7 @@
  * HELD_KEYS_RECORD.
  *
  * A node registers each certificate that connects to it, and those whose keys its machine holds. No client waits
- * for that. Without a leader, or below LEVEL_9, up to CERTS_MAX wait in memory.
+ * for that. Without a leader, up to CERTS_MAX wait in memory.
  */
 #pragma once
 

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/member/clocks.h"
-#include "cluster/base/level.h"
 #include "cluster/node/link/conn.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/request.h"
+#include "cluster/node/member/level_floor.h"
 #include "cluster/node/replica/table.h"
 
 #define MS_NS     INT64_C(1000000)
@@ -127,7 +127,7 @@ void clocks_tick(struct node *n)
         struct conn *link = p->link;
         bool due =
             link && (p->clock.link != link->token || n->now - p->clock.asked_at >= ASK_TICKS);
-        if (!due || link->level < LEVEL_2)
+        if (!due)
             continue;
         p->clock.link = link->token;
         p->clock.asked_at = n->now;
@@ -171,7 +171,7 @@ static void set_dates_right(struct group *g)
 {
     struct node *n = g->node;
     uint64_t now = clocks_now(n), last = raft_last_time(g->raft);
-    if (!g->leading || group_is_full(g) || node_level(n) < LEVEL_2 ||
+    if (!g->leading || group_is_full(g) || !level_floor_is_passed(n) ||
         kv_date(g->kv) <= now + 2 * SEEN_NS || last < now)
         return;
     CLEANUP(enc_finish) struct enc e = {0};

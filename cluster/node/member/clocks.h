@@ -2,7 +2,7 @@
 /*
  * clocks.h - what time it is, as most members say: for entries, and so for files.
  *
- * Members that speak LEVEL_2 ask each other what time it is there (CLOCK), when they are linked and
+ * Members ask each other what time it is there (CLOCK), when they are linked and
  * then every 5 s. An answer is kept as the distance of that clock from our monotonic one, so a
  * clock that is set, here, is noticed with the next entry. The cluster's time is the median of all
  * clocks that are known; of an even number the earlier one in the middle, so of two that differ the

@@ -74,7 +74,6 @@ struct candidate {
     raft_id id;
     bool is_current;
     unsigned rank;
-    bool reports;
     raft_index match;
 };
 
@@ -84,18 +83,15 @@ static bool precedes(const struct candidate *a, const struct candidate *b)
         return a->is_current;
     if (a->rank != b->rank)
         return a->rank < b->rank;
-    return a->is_current && a->reports != b->reports ? a->reports : a->match > b->match;
+    return a->match > b->match;
 }
 
 /* The reasons that a successor may have without saying so. If our reads hang, its disk may be on the same
- * storage, and just idle. An older release does not say whether it has room, so it is tried only once. */
+ * storage, and just idle. */
 static unsigned doubts(const struct group *g, const struct peer *p)
 {
     const bool may_hang = read_hang_ms(g->node) > 0 && (!p || g->node->now >= p->reads_work_until);
-    const struct succession *s = &g->succession;
-    const bool came_back = s->rank == UNFIT_SLOW && s->gave_way < g->term;
-    const bool has_tried = s->gave_way > 0 && ((s->rank & UNFIT_FULL) || came_back);
-    return (may_hang ? UNFIT_HUNG : 0) | (has_tried && !peer_reports(p) ? UNFIT_FULL : 0);
+    return may_hang ? UNFIT_HUNG : 0;
 }
 
 static struct candidate best_candidate(const struct group *g)
@@ -114,8 +110,7 @@ static struct candidate best_candidate(const struct group *g)
         /* Behind a leader's slow link, no follower is ever `caught_up`. */
         const bool is_current =
             p && p->link && v->match > 0 && (v->caught_up || v->match >= s.commit);
-        struct candidate c = {v->id, is_current, fitness_rank(g, v->id) | doubts(g, p),
-                              peer_reports(p), v->match};
+        struct candidate c = {v->id, is_current, fitness_rank(g, v->id) | doubts(g, p), v->match};
         if (precedes(&c, &best))
             best = c;
     }
@@ -196,8 +191,6 @@ static void give_way(struct group *g)
     s->again_at =
         n->now + (UINT64_C(2) * n->config.election_ticks << MIN(s->attempts, DOUBLINGS_MAX));
     s->attempts++;
-    if (!c.reports)
-        s->gave_way = g->term;
 }
 
 void fitness_tick(struct node *n)

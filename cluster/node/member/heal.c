@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/member/heal.h"
-#include "cluster/base/level.h"
 #include "cluster/base/search.h"
 #include "cluster/node/balance/balancer.h"
 #include "cluster/node/balance/disk_reports.h"
@@ -10,6 +9,7 @@
 #include "cluster/node/member/drain.h"
 #include "cluster/node/member/fitness.h"
 #include "cluster/node/member/heal_plan.h"
+#include "cluster/node/member/level_floor.h"
 #include "cluster/node/member/membership.h"
 #include "cluster/node/member/records.h"
 #include "cluster/node/member/replica_move.h"
@@ -126,7 +126,7 @@ static void heal_house(struct group *g)
     const struct peer *leader = peer_find(n, g->leader);
     if (g->leader == n->config.id) {
         disk_reports_take_healing(g, n->config.id, &m);
-    } else if (leader && leader->link && leader->link->level >= LEVEL_6) {
+    } else if (leader && leader->link) {
         enc_reset(&n->out);
         FRAME(&n->out, heal_report, 0, &m);
         (void)conn_send(leader->link, enc_view(&n->out)); /* there is another in a second */
@@ -320,7 +320,7 @@ static void heal_tick(struct group *g)
 {
     struct node *n = g->node;
     if (g->gid != 0 || n->now % LOOK_TICKS != 0 || !g->leading || !group_is_leader(g) ||
-        node_level(n) < LEVEL_6)
+        !level_floor_is_passed(n))
         return;
     if (!g->heal) {
         g->heal = g_new0(struct heal, 1);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * heal.h - the replicas of a node that stays down are rebuilt on other nodes, from LEVEL_6 on.
+ * heal.h - the replicas of a node that stays down are rebuilt on other nodes.
  *
  * Group 0's leader does it, with its own `heal-after`. Several times a second it looks at the
  * cluster, has heal_plan.h decide, logs the new state (base/proto/heal_state.h) if it differs, and then

@@ -9,6 +9,7 @@
 #include "cluster/node/member/clocks.h"
 #include "cluster/node/member/drain.h"
 #include "cluster/node/member/fitness.h"
+#include "cluster/node/member/level_floor.h"
 #include "cluster/node/member/membership.h"
 #include "cluster/node/member/met.h"
 #include "cluster/node/member/replicas.h"
@@ -242,11 +243,6 @@ static int check_add(struct group *g, uint32_t id, const char *address, struct e
     if (now->n_learners >= LEARNERS_MAX || (!peer_find(n, id) && n->n_peers + 1 == NODES_MAX))
         return errmsg_set(msg, -ERR_TOO_BIG, "a cluster has at most %d nodes: remove one first",
                           NODES_MAX);
-    if (now->n_learners >= VOTERS_MAX && node_level(n) < LEVEL_6)
-        return errmsg_set(msg, -ERR_TOO_BIG,
-                          "there are %u learners, and more need feature level 6: start all nodes, "
-                          "and upgrade the nodes and mounts that raftfsctl status names as older",
-                          now->n_learners);
     return 0;
 }
 
@@ -325,10 +321,6 @@ static int check_record(const struct group *g, const struct msg_member_change *m
     if (m->op == MEMBER_ADDRESS ? strcmp(address_of(n, m->node), address) == 0
                                 : drain_has(n, m->node) == (m->op == MEMBER_DRAIN))
         return 1;
-    if (node_level(n) < LEVEL_5)
-        return errmsg_set(msg, -ERR_FORMAT,
-                          "older programs are running that do not support this: upgrade all nodes "
-                          "and mounts first (raftfsctl status)");
     if (m->op == MEMBER_ADDRESS)
         return check_address(n, m->node, address, msg);
     return m->op == MEMBER_DRAIN ? drain_check(g, m->node, msg) : 0;
@@ -347,6 +339,9 @@ static int member_change_check(struct group *g, const struct msg_member_change *
     int err = check_id(m->node, msg);
     if (err < 0)
         return err;
+    if (!level_floor_is_passed(g->node)) /* the steps do not go through group_propose */
+        return errmsg_set(msg, -ERR_BUSY, "the cluster has not reached feature level %d yet",
+                          LEVEL_OLDEST);
     if (g->change)
         return errmsg_set(msg, -ERR_BUSY, "another change of the membership is under way: %s n%u",
                           op_name(g->change->op), g->change->node);

@@ -43,18 +43,10 @@ int serve_record_set(struct conn *c, uint64_t id, struct bytes body)
         group_refuse(g, c, id);
         return 0;
     }
-    if (node_level(n) >= LEVEL_6) {
-        int err = group_propose_for(g, c, id, KV_CMD_RECORD, body);
-        if (bytes_eq(m.name, bytes_str(LEVEL_HOLD_RECORD)))
-            n->level_hold_at = group_last_index(g);
-        return err;
-    }
-    if (n->level_due >= LEVEL_6) /* the asker may have heard of the new level first */
-        return -ERR_BUSY;
-    conn_answer_status(n, c->token, id, -ERR_INVALID, 0,
-                       "this needs feature level 6: upgrade all nodes and mounts first "
-                       "(raftfsctl status names the older ones)");
-    return 0;
+    int err = group_propose_for(g, c, id, KV_CMD_RECORD, body);
+    if (bytes_eq(m.name, bytes_str(LEVEL_HOLD_RECORD)))
+        n->level_hold_at = group_last_index(g);
+    return err;
 }
 
 int serve_record_list(struct conn *c, uint64_t id, struct bytes body)

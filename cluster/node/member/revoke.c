@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/member/revoke.h"
-#include "cluster/base/level.h"
 #include "cluster/base/net/tls.h"
 #include "cluster/node/link/request.h"
 
@@ -52,10 +51,8 @@ int serve_cert_revoke(struct conn *c, uint64_t id, struct bytes body)
         return 0;
     }
     const char *why =
-        node_level(n) < LEVEL_5 ? "older programs are running that do not support revocation: "
-                                  "upgrade all nodes and mounts first (raftfsctl status)"
-        : m.key == c->key ? "that is your own certificate: `cert replace` gives it a new key, and "
-                            "revokes the old one"
+        m.key == c->key ? "that is your own certificate: `cert replace` gives it a new key, and "
+                          "revokes the old one"
         : revoked_judge(kv_revoked(g->kv), m.key) == -ERR_TOO_BIG
             ? "no more certificates can be revoked: lock this one out with `cert rotate`, and do "
               "not renew it"

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/member/zone.h"
-#include "cluster/base/level.h"
 #include "cluster/node/link/ask.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/replica/group.h"
@@ -27,7 +26,7 @@ static struct bytes own_zone(const struct node *n)
 bool zone_is_pending(struct node *n)
 {
     const struct group *g0 = node_group(n, 0);
-    return node_level(n) >= LEVEL_6 && g0->kv && !group_is_paused(g0) && g0->leader != RAFT_NONE &&
+    return g0->kv && !group_is_paused(g0) && g0->leader != RAFT_NONE &&
            !bytes_eq(recorded_zone(g0, n->config.id), own_zone(n));
 }
 

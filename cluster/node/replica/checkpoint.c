@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/replica/checkpoint.h"
 #include "cluster/base/lack.h"
-#include "cluster/base/level.h"
 #include "cluster/node/replica/compact.h"
 #include "cluster/node/replica/damage.h"
 #include "cluster/node/replica/store_full.h"
@@ -20,8 +19,6 @@ void checkpoint_clean(struct store_maker *stores, const char *group_dir, unsigne
 
 static void checkpoint_free(struct checkpoint *c)
 {
-    if (c->image)
-        c->stores->image_close(c->image);
     delta_offer_destroy(c->offer);
     g_free(c->dir);
     g_free(c);
@@ -32,9 +29,6 @@ static void checkpoint_free(struct checkpoint *c)
 static void checkpoint_remove_work(struct store_job *j)
 {
     struct checkpoint *c = container_of(j, struct checkpoint, job);
-    if (c->image)
-        c->stores->image_close(c->image);
-    c->image = NULL;
     delta_offer_destroy(TAKE(c->offer));
     c->stores->destroy(c->stores, c->dir);
 }
@@ -71,17 +65,8 @@ static void checkpoint_make_work(struct store_job *j)
     c->err = c->store->ops->checkpoint(c->store, c->dir, &c->msg);
     if (c->err == 0)
         c->err = kv_peek_applied(c->stores, c->dir, &c->index, &c->index_term, &c->index_time);
-    if (c->err < 0)
-        return;
-    if (c->random != 0) {
+    if (c->err == 0)
         make_offer(c);
-        return;
-    }
-    c->image = c->stores->image_open(c->stores, c->dir);
-    if (c->image)
-        c->size = c->stores->image_size(c->image);
-    else
-        c->err = -ERR_IO;
 }
 
 static void checkpoint_failed(struct group *g, int err, const char *why)
@@ -141,7 +126,7 @@ static struct checkpoint *checkpoint_begin(struct group *g)
         .slot = slot,
         .dir = slot_dir(g->dir, slot),
         .index = g->applied,
-        .random = node_level(g->node) >= LEVEL_6 ? rng_next(g->node->env.rng) | 1 : 0,
+        .random = rng_next(g->node->env.rng) | 1,
     };
     g->checkpoint_slots |= 1u << slot;
     g->checkpoints_making++;

@@ -10,7 +10,7 @@
  * snapshots_restart removes what a crash leaves.
  *
  * Jobs run one after another, the removal last. So a user may drop the checkpoint while a job of
- * its own still reads the image.
+ * its own still reads the files.
  */
 #pragma once
 
@@ -30,11 +30,9 @@ struct checkpoint {
     raft_index index; /* until it is made: at least this one */
     raft_term index_term;
     uint64_t index_time;
-    struct raft_conf conf;     /* as of index; the newest one may not be committed */
-    /* How it is sent: as an offer from LEVEL_6 on, else as an image. The other one is NULL. */
+    struct raft_conf conf; /* as of index; the newest one may not be committed */
     struct delta_offer *offer;
-    struct store_image *image; /* of the jobs */
-    uint64_t random;           /* for the offer; 0: an image is made */
+    uint64_t random; /* for the offer */
     uint64_t size;
 };
 

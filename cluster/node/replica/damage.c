@@ -103,7 +103,8 @@ bool damage_shows(int err)
     return err == -ERR_CORRUPT || err == -ERR_IO;
 }
 
-/* Earlier releases refuse to start the only replica if it has a note. */
+/* The only replica gets none: nobody could refill it, and a release before 0.7.0 to which the node goes
+ * back would not start. */
 static void write_note(const struct group *g)
 {
     struct disk *d = g->node->env.disk;

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/replica/pace.h"
-#include "cluster/base/level.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/member/settings.h"
@@ -90,7 +89,7 @@ static void set_share(struct node *n, unsigned share)
     n->pace->share = share;
     for (unsigned i = 0; share < SHARE_ALL && i < n->n_peers; i++) {
         const struct conn *link = n->peers[i]->link;
-        if (link && link->level >= LEVEL_8)
+        if (link)
             CONN_ANSWER(n, link->token, pace, 0, &m);
     }
 }

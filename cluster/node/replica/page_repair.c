@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The asker's side of page_repair.h. It walks the list of damaged values in passes. */
 #include "cluster/node/replica/page_repair.h"
-#include "cluster/base/level.h"
 #include "cluster/kv/snapshot/marks.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/request.h"
@@ -50,7 +49,7 @@ struct repair {
 
 /* The members that have not answered. */
 struct silence {
-    bool any, is_linked, is_awaited, is_older;
+    bool any, is_linked, is_awaited;
 };
 
 struct page_repair {
@@ -117,9 +116,7 @@ static struct silence ask_members(struct repair *r)
             continue;
         s.any = true;
         s.is_linked |= p && p->link;
-        if (p && p->link && p->link->level < LEVEL_7) {
-            s.is_older = true;
-        } else if (p) {
+        if (p) {
             s.is_awaited |=
                 n->now - (p->link ? r->began : MIN(p->missed_at, r->began)) < TICKS(PAGE_WAIT_MS);
             if (p->link && is_due && (r->first == RAFT_NONE || r->first == p->id))
@@ -229,8 +226,6 @@ static void give_up(struct repair *r, struct silence s)
                   s.any ? "is damaged, and no member that answers has a sound copy"
                         : "is damaged, and there is no sound copy");
     }
-    if (s.is_older)
-        damage_found(r->group, -ERR_CORRUPT, "a read of a large value");
 }
 
 /* The first copy whose state the store has reached; NULL: there is none. A store that cannot get there

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/replica/read_hang.h"
-#include "cluster/base/level.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/replica/group.h"
@@ -43,7 +42,7 @@ static void ask_voters(struct group *g)
     const struct msg_read_probe m = {g->gid};
     for (unsigned i = 0; group_is_leader(g) && i < conf->n_voters; i++) {
         const struct peer *p = peer_find(g->node, conf->voters[i]);
-        if (p && p->link && p->link->level >= LEVEL_9)
+        if (p && p->link)
             CONN_ANSWER(g->node, p->link->token, read_probe, 0, &m);
     }
 }

@@ -25,7 +25,7 @@ enum rebuild_with {
     REBUILD_RECEIVED, /* the one that a transfer has brought (snapshot_recv.h) */
     REBUILD_EMPTY,    /* none: the store is removed */
     /* The store is put aside, and the log is dropped. The new replica is a suspect with the old term
-     * and vote, which a leader of any release can fill. */
+     * and vote, which its leader fills. */
     REBUILD_SUSPECT,
 };
 

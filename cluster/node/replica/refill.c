@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The damaged replica's side of refill.h. */
 #include "cluster/node/replica/refill.h"
-#include "cluster/base/level.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/member/fitness.h"
@@ -22,8 +21,6 @@
 /* After a read error in an opening: how long a refill waits, and the pause between attempts meanwhile. */
 #define AWAIT_DISK_MS  30000
 #define QUICK_RETRY_MS 5000
-/* After so many election time-outs, a leader that is still heard must have a majority without this replica. */
-#define LEADER_LASTS 4
 
 /* All times are ticks. */
 struct refill {
@@ -37,8 +34,7 @@ struct refill {
     raft_id sender;
     bool has_rejected;
     bool sender_verified; /* its store, when it was chosen */
-    uint64_t chosen_at, offered_at;
-    uint64_t only_older_since; /* no node that it reaches knows asks; 0: some does */
+    uint64_t offered_at;
 
     struct verify *verify;            /* of the own store; NULL: none is under way */
     uint64_t verify_at, verify_began; /* verify_at 0: not set yet */
@@ -172,7 +168,7 @@ static void choose(struct group *g, raft_id sender, bool verified)
     verify_destroy(TAKE(r->verify));
     r->sender = sender;
     r->sender_verified = verified;
-    r->chosen_at = r->offered_at = r->ask_at = now;
+    r->offered_at = r->ask_at = now;
     node_log(g->node, LOG_INFO, "refill gid=%u from=%u", g->gid, sender);
 }
 
@@ -230,7 +226,7 @@ bool refill_lacks_room(struct group *g, uint64_t missing)
     return g->rebuild != NULL;
 }
 
-/* --- members that know no asks ---------------------------------------------------------------- */
+/* --- asking ----------------------------------------------------------------------------------- */
 
 /* Members and guests: without a state, the membership is unknown. NULL: i is past the last. */
 static const struct peer *nth_node(const struct node *n, unsigned i)
@@ -239,74 +235,6 @@ static const struct peer *nth_node(const struct node *n, unsigned i)
         return n->peers[i];
     return i - n->n_peers < n->n_guests ? n->guests[i - n->n_peers] : NULL;
 }
-
-static bool is_older(const struct node *n, raft_id id)
-{
-    const struct peer *p;
-    for (unsigned i = 0; (p = nth_node(n, i)) != NULL; i++)
-        if (p->id == id)
-            return p->link && p->link->level < LEVEL_7;
-    return false;
-}
-
-/* The other one of two voters; else, or if that is unknown, RAFT_NONE. */
-static raft_id only_other_voter(const struct group *g)
-{
-    struct node *n = g->node;
-    const struct raft_conf *conf = raft_get_conf(g->raft);
-    const raft_id *ids = conf->voters;
-    unsigned count = conf->n_outgoing == 0 ? conf->n_voters : 0;
-    if (group_is_stateless(g)) {
-        const struct kv_group *row = g->gid > 0 ? kv_group(node_group(n, 0)->kv, g->gid) : NULL;
-        ids = row ? row->held : NULL;
-        count = row ? row->n_held : 0;
-    }
-    if (count != 2)
-        return RAFT_NONE;
-    return ids[0] == n->config.id ? ids[1] : ids[1] == n->config.id ? ids[0] : RAFT_NONE;
-}
-
-static bool reaches_only_older(const struct node *n)
-{
-    const struct peer *p;
-    bool any = false;
-    for (unsigned i = 0; (p = nth_node(n, i)) != NULL; i++) {
-        if (p->link && p->link->level >= LEVEL_7)
-            return false;
-        any |= p->link != NULL;
-    }
-    return any;
-}
-
-/* Beside one other voter, which cannot be elected alone, a suspect counts. Group 0 without a state
- * cannot tell how many voters there are. */
-static bool must_elect_older(struct group *g)
-{
-    struct node *n = g->node;
-    struct refill *r = g->refill;
-    if (!group_is_stateless(g) || g->gid > 0)
-        return is_older(n, only_other_voter(g));
-    if (!reaches_only_older(n))
-        r->only_older_since = 0;
-    else if (r->only_older_since == 0)
-        r->only_older_since = n->now;
-    return r->only_older_since > 0 &&
-           n->now - r->only_older_since >= (uint64_t)LEADER_LASTS * n->config.election_ticks;
-}
-
-/* A suspect needs a leader that is elected without it. So the replica first halts, and sees whether
- * this one lasts. */
-static void follow_older_leader(struct group *g)
-{
-    struct node *n = g->node;
-    struct refill *r = g->refill;
-    if (heard_leader(g) != r->sender)
-        lose_sender(g, true);
-    else if (n->now - r->chosen_at >= (uint64_t)LEADER_LASTS * n->config.election_ticks)
-        rebuild_begin(g, REBUILD_SUSPECT, 0);
-}
-
-/* --- asking ----------------------------------------------------------------------------------- */
 
 static enum refill_wish wish_of(const struct group *g)
 {
@@ -332,7 +260,7 @@ static void ask_all(struct group *g)
     };
     const struct peer *p;
     for (unsigned i = 0; (p = nth_node(n, i)) != NULL; i++)
-        if (p->link && p->link->level >= LEVEL_7)
+        if (p->link)
             CONN_ANSWER(n, p->link->token, refill_ask, 0, &m);
     g->refill->ask_at = n->now + TICKS(REFILL_ASK_MS);
 }
@@ -345,19 +273,6 @@ static bool log_can_fill(const struct group *g)
         return false; /* the log may be lost, and the store all that is left */
     return s.first == 1 && !s.suspect && g->node->now >= g->refill->replay_at &&
            !damage_is_alone(g);
-}
-
-static void look_for_a_way(struct group *g)
-{
-    struct node *n = g->node;
-    if (log_can_fill(g)) {
-        g->refill->replay_at = n->now + TICKS(RETRY_MS);
-        rebuild_begin(g, REBUILD_EMPTY, 0);
-    } else if (must_elect_older(g)) {
-        rebuild_begin(g, REBUILD_SUSPECT, 0);
-    } else if (is_older(n, heard_leader(g))) {
-        choose(g, heard_leader(g), false);
-    }
 }
 
 /* Reopens the replica after a delay. The other members may need its vote and its log to elect a
@@ -384,14 +299,13 @@ void refill_tick(struct group *g)
         rebuild_begin(g, REBUILD_OWN, 0); /* it has passed a verification */
     if (!group_is_damaged(g))
         return;
-    if (r->sender != RAFT_NONE && !g->rebuild && !snapshot_has_arrived(g)) {
-        if (is_older(n, r->sender))
-            follow_older_leader(g);
-        else if (n->now - r->offered_at > TICKS(REFILL_FORGET_MS))
-            lose_sender(g, false);
+    if (r->sender != RAFT_NONE && !g->rebuild && !snapshot_has_arrived(g) &&
+        n->now - r->offered_at > TICKS(REFILL_FORGET_MS))
+        lose_sender(g, false);
+    if (may_choose(g) && log_can_fill(g)) {
+        r->replay_at = n->now + TICKS(RETRY_MS);
+        rebuild_begin(g, REBUILD_EMPTY, 0);
     }
-    if (may_choose(g))
-        look_for_a_way(g);
     const bool has_own = g->store_unopened || !group_is_stateless(g);
     if (group_is_halted(g) && has_own && !g->rebuild && r->sender == RAFT_NONE)
         reopen_if_due(g);

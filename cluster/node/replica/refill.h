@@ -25,8 +25,7 @@
  *   - if a scrub found that it differs, only to a halted replica, and only as the leader or as the
  *     other one of two voters.
  *
- * No member is needed if the log begins at the first entry. Members below LEVEL_7 know no asks: if
- * the group's leader or only other voter is one, the replica becomes a suspect for it to fill.
+ * No member is needed if the log begins at the first entry.
  *
  * While nobody offers, the replica verifies its store from time to time. The error may have passed, or
  * the data may have been deleted. For the same reason, one that has halted opens its store again.

@@ -9,16 +9,15 @@
  * The first chunk of each connection is empty: the SNAP_ACK to it names the offset from which to go
  * on. So no byte is sent twice after a broken connection.
  *
- * From LEVEL_6 on the stream is a delta (cluster/store/state/delta.h): a list of files, then those that
+ * The stream is a delta (cluster/store/state/delta.h): a list of files, then those that
  * the follower lacks. The follower keeps every file that has arrived (transfer_cleanup.h). So a
  * transfer that begins again, because either side has restarted or the log was cut meanwhile, sends
  * only what is new, and each such round is shorter as long as clients write more slowly than it
- * runs. Below that level the stream is an image of all files (cluster/store/state/image.h).
+ * runs.
  *
  * A delta comes as two streams. The first has all but the page files. The follower points the maps in it
  * to its own pages (cluster/store/pages/arrival.h), and closes the link. On the next one it asks the same
- * checkpoint for the pages that it still lacks, which a sender below LEVEL_9 sends as whole files. If they
- * do not fit, see transfer_room.h.
+ * checkpoint for the pages that it still lacks. If they do not fit, see transfer_room.h.
  *
  * The transfer ends when the follower has installed the state, refuses it, or takes nothing for
  * SNAP_IDLE_MS. Until then, never longer, the leader keeps the log behind the checkpoint in memory
@@ -26,9 +25,8 @@
  *
  * Follower: it writes the stream beside its store. When all is there: fsync, close the old store,
  * rename over it, open, tell the core, whose next ready resets the log. A crash before the rename
- * leaves the old state, and the part that has come in; the next start goes on with that part (of an
- * image: if the sender still does). A crash after the rename leaves a store ahead of the log, which is a legal
- * state (group.h).
+ * leaves the old state, and the files that have come in, which the next transfer reuses. A crash after
+ * the rename leaves a store ahead of the log, which is a legal state (group.h).
  *
  * A damaged replica takes a state only from the member that it has chosen (refill.h). It reuses only
  * the pages of its store, verifies what has arrived, and is rebuilt with it (rebuild.h).
@@ -42,12 +40,12 @@
 #include "cluster/node/replica/group.h"
 
 #define SNAP_SENDS_MAX    2   /* transfers of a node at once; further followers wait for their turn */
-#define SNAP_WINDOW       4u  /* chunks of an image: older followers take no more */
-#define SNAP_DELTA_WINDOW 32u /* chunks of a delta: 800 MB/s at a round trip of 20 ms */
+#define SNAP_WINDOW       4u  /* chunks that a transfer has at least, however many run */
+#define SNAP_DELTA_WINDOW 32u /* and at most: 800 MB/s at a round trip of 20 ms */
 #define SNAP_IDLE_MS      20000
 
-/* At the start: goes on with a transfer that an earlier run was receiving, and removes the
- * checkpoints that it was sending. */
+/* At the start: removes the unfinished store that an earlier run was receiving, and the checkpoints
+ * that it was sending. */
 void snapshots_restart(struct group *g);
 
 /* --- leader --- */
@@ -89,7 +87,6 @@ int serve_snap_need_parts(struct conn *c, uint64_t id, struct bytes body);
 
 /* --- follower --- */
 int serve_snap_delta(struct conn *c, uint64_t id, struct bytes body);
-int serve_snap_chunk(struct conn *c, uint64_t id, struct bytes body);
 void snapshot_recv_drop(struct group *g);
 /* For `status`: bytes taken so far. False: nothing comes in. */
 bool snapshot_incoming(const struct group *g, uint64_t *ret_bytes);

@@ -2,7 +2,6 @@
 /* The follower's side of a snapshot transfer (snapshot.h). */
 #include "cluster/node/replica/snapshot_recv.h"
 #include "cluster/base/lack.h"
-#include "cluster/base/level.h"
 #include "cluster/node/link/conn.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/request.h"
@@ -44,10 +43,7 @@ static void incoming_unref(struct incoming *in)
 {
     if (--in->users > 0)
         return;
-    if (in->image)
-        in->stores->image_close(in->image);
     delta_writer_destroy(in->delta);
-    enc_finish(&in->tag);
     g_free(in->dir);
     g_free(in);
 }
@@ -62,9 +58,6 @@ struct removal {
 static void incoming_remove_work(struct store_job *j)
 {
     struct incoming *in = container_of(j, struct removal, job)->in;
-    if (in->image)
-        in->stores->image_close(in->image);
-    in->image = NULL;
     delta_writer_destroy(TAKE(in->delta));
     in->stores->destroy(in->stores, in->dir);
 }
@@ -95,7 +88,7 @@ static void recv_end(struct group *g, bool keep)
         incoming_remove(r->in);
     if (r->replaces_store)
         g->has_partial = false; /* it went with the old store */
-    else if (r->is_delta)
+    else
         transfer_partial_left(g);
     incoming_unref(r->in);
     g_free(r);
@@ -213,7 +206,7 @@ static void recv_failed(struct group *g, int err)
         snapshot_recv_refuse(g, err);
 }
 
-/* The adoption of pages may take longer than the sender waits. Senders of all releases take a higher offset
+/* The adoption of pages may take longer than the sender waits. It takes a higher offset
  * for progress, so the last piece is acknowledged byte by byte meanwhile. */
 static void keep_sender(struct snap_recv *r)
 {
@@ -244,7 +237,7 @@ void snapshot_recv_tick(struct group *g)
 
 /* --- pieces ----------------------------------------------------------------------------------- */
 
-static void delta_piece_work(struct store_job *j)
+static void piece_work(struct store_job *j)
 {
     struct piece *p = container_of(j, struct piece, job);
     struct incoming *in = p->in;
@@ -254,21 +247,6 @@ static void delta_piece_work(struct store_job *j)
         in->err = delta_finish(in->delta);
     p->plan = delta_writer_plan(in->delta);
     p->size = p->plan ? p->plan->size : 0;
-    p->err = in->err;
-}
-
-static void piece_work(struct store_job *j)
-{
-    struct piece *p = container_of(j, struct piece, job);
-    struct incoming *in = p->in;
-    if (in->err == 0 && !in->image)
-        in->err = in->stores->image_create(in->stores, in->dir, enc_view(&in->tag), &in->image);
-    if (in->err == 0)
-        in->err = in->stores->image_write(in->image, p->data, p->n);
-    if (in->err == 0)
-        p->size = in->stores->image_size(in->image);
-    if (in->err == 0 && p->last)
-        in->err = in->stores->image_finish(TAKE(in->image));
     p->err = in->err;
 }
 
@@ -344,7 +322,7 @@ static void take_piece(struct snap_recv *r, struct bytes data, uint32_t crc, boo
 {
     struct piece *p = g_malloc(sizeof(*p) + data.n);
     *p = (struct piece){
-        .job = {.work = r->is_delta ? delta_piece_work : piece_work, .done = piece_done},
+        .job = {.work = piece_work, .done = piece_done},
         .in = r->in,
         .last = last,
         .crc = crc,
@@ -359,38 +337,6 @@ static void take_piece(struct snap_recv *r, struct bytes data, uint32_t crc, boo
 
 /* --- chunks ----------------------------------------------------------------------------------- */
 
-#define TAG_VERSION 1
-
-static void put_tag(struct enc *e, const struct snap_recv *r)
-{
-    struct enc conf = {0};
-    wire_put_conf(&conf, &r->conf);
-    enc_u8(e, TAG_VERSION);
-    enc_u32(e, r->from);
-    enc_u64(e, r->id);
-    enc_u64(e, r->term);
-    enc_u64(e, r->index);
-    enc_u64(e, r->index_term);
-    enc_u64(e, r->index_time);
-    enc_bytes(e, enc_view(&conf));
-    enc_finish(&conf);
-}
-
-static bool get_tag(struct bytes tag, struct snap_recv *ret)
-{
-    struct dec d = dec_of(tag);
-    if (dec_u8(&d) != TAG_VERSION)
-        return false;
-    ret->from = dec_u32(&d);
-    ret->id = dec_u64(&d);
-    ret->term = dec_u64(&d);
-    ret->index = dec_u64(&d);
-    ret->index_term = dec_u64(&d);
-    ret->index_time = dec_u64(&d);
-    struct bytes conf = dec_bytes(&d);
-    return dec_done(&d) && wire_get_conf(conf, &ret->conf) == 0;
-}
-
 /* Makes a transfer with what `from` says about it. */
 static struct snap_recv *recv_create(struct group *g, const struct snap_recv *from)
 {
@@ -404,48 +350,16 @@ static struct snap_recv *recv_create(struct group *g, const struct snap_recv *fr
     in->recv = r;
     in->stores = g->node->env.stores;
     in->dir = snapshot_recv_dir(g->dir);
-    if (r->is_delta)
-        in->delta = delta_writer_create(in->stores->files, g->dir, in->dir, r->from);
-    else
-        put_tag(&in->tag, r);
-    if (r->is_delta && group_is_damaged(g))
+    in->delta = delta_writer_create(in->stores->files, g->dir, in->dir, r->from);
+    if (group_is_damaged(g))
         delta_writer_distrust_store(in->delta);
-    if (r->is_delta) {
-        delta_writer_defer_pages(in->delta);
-        wal_end_side_file(g->node->wal, g->gid); /* or the new store would link it under two names */
-    }
+    delta_writer_defer_pages(in->delta);
+    wal_end_side_file(g->node->wal, g->gid); /* or the new store would link it under two names */
     return r;
 }
 
-bool snapshot_recv_resume(struct group *g)
-{
-    struct store_maker *stores = g->node->env.stores;
-    struct store_image *image;
-    struct snap_recv known = {0};
-    struct arena a = {0};
-    struct bytes tag;
-    char *dir = snapshot_recv_dir(g->dir);
-    bool found = stores->image_resume(stores, dir, &a, &tag, &known.offset, &image) == 0;
-    g_free(dir);
-    if (found && !get_tag(tag, &known)) {
-        stores->image_close(image);
-        found = false;
-    }
-    arena_finish(&a);
-    if (!found)
-        return false;
-    known.received = known.offset;
-    g->recv = recv_create(g, &known);
-    g->recv->in->image = image;
-    node_log(g->node, LOG_INFO,
-             "snapshot-resume gid=%u from=%u index=%" G_GUINT64_FORMAT " bytes=%" G_GUINT64_FORMAT,
-             g->gid, known.from, known.index, known.offset);
-    return true;
-}
-
 /* 0, or the reason why the snapshot is not taken. */
-static int recv_begin(struct group *g, struct conn *c, const struct msg_snap_chunk *m,
-                      bool is_delta)
+static int recv_begin(struct group *g, struct conn *c, const struct msg_snap_delta *m)
 {
     struct node *n = g->node;
     struct raft_conf conf;
@@ -462,8 +376,6 @@ static int recv_begin(struct group *g, struct conn *c, const struct msg_snap_chu
         .index_term = m->index_term,
         .index_time = m->index_time,
         .conf = conf,
-        .is_delta = is_delta,
-        .takes_gaps = c->level >= LEVEL_9,
     };
     g->recv = recv_create(g, &known);
     node_log(n, LOG_INFO, "snapshot-receive gid=%u from=%u index=%" G_GUINT64_FORMAT, g->gid,
@@ -472,8 +384,7 @@ static int recv_begin(struct group *g, struct conn *c, const struct msg_snap_chu
 }
 
 /* May this transfer go on at all? */
-static int recv_admit(struct group *g, struct conn *c, const struct msg_snap_chunk *m,
-                      bool is_delta)
+static int recv_admit(struct group *g, struct conn *c, const struct msg_snap_delta *m)
 {
     struct raft_status s;
     raft_get_status(g->raft, &s);
@@ -498,15 +409,13 @@ static int recv_admit(struct group *g, struct conn *c, const struct msg_snap_chu
         return -ERR_STALE;
     }
     if (!g->recv || g->recv->id != m->id)
-        return recv_begin(g, c, m, is_delta);
-    return g->recv->is_delta == is_delta ? 0 : -ERR_INVALID;
+        return recv_begin(g, c, m);
+    return 0;
 }
 
-/* crc: of a SNAP_DELTA; else NULL. */
-static void snapshot_chunk(struct group *g, struct conn *c, const struct msg_snap_chunk *m,
-                           const uint32_t *crc)
+static void snapshot_chunk(struct group *g, struct conn *c, const struct msg_snap_delta *m)
 {
-    int err = recv_admit(g, c, m, crc != NULL);
+    int err = recv_admit(g, c, m);
     if (err < 0) {
         ack(g, c->token, m->id, 0, err);
         return;
@@ -525,14 +434,14 @@ static void snapshot_chunk(struct group *g, struct conn *c, const struct msg_sna
         if (r->received - r->offset > SNAP_DELTA_WINDOW * SNAPSHOT_CHUNK)
             snapshot_recv_refuse(g, -ERR_INVALID); /* the sender does not wait for our answers */
         else
-            take_piece(r, m->data, crc ? *crc : 0, m->last != 0);
+            take_piece(r, m->data, m->crc, m->last != 0);
     }
 }
 
-static int serve_chunk(struct conn *c, struct bytes body, const uint32_t *crc)
+int serve_snap_delta(struct conn *c, uint64_t id UNUSED, struct bytes body)
 {
-    struct msg_snap_chunk m;
-    if (dec_snap_chunk(body, &c->node->scratch, &m) < 0)
+    struct msg_snap_delta m;
+    if (dec_snap_delta(body, &c->node->scratch, &m) < 0)
         return MALFORMED;
     struct group *g = node_group(c->node, m.gid);
     if (!g || g->starting || c->node->starting) {
@@ -541,22 +450,7 @@ static int serve_chunk(struct conn *c, struct bytes body, const uint32_t *crc)
         conn_close(c, LOG_INFO, "the replica is not ready yet");
         return 0;
     }
-    snapshot_chunk(g, c, &m, crc);
+    snapshot_chunk(g, c, &m);
     group_touch(g);
     return 0;
-}
-
-int serve_snap_chunk(struct conn *c, uint64_t id, struct bytes body)
-{
-    return serve_chunk(c, body, NULL);
-}
-
-/* A SNAP_CHUNK, followed by its checksum. */
-int serve_snap_delta(struct conn *c, uint64_t id, struct bytes body)
-{
-    if (body.n < sizeof(uint32_t))
-        return MALFORMED;
-    body.n -= sizeof(uint32_t);
-    const uint32_t crc = get_le32(body.p + body.n);
-    return serve_chunk(c, body, &crc);
 }

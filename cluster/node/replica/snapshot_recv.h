@@ -13,9 +13,7 @@ struct incoming {
     struct snap_recv *recv; /* NULL: given up */
     struct store_maker *stores;
     char *dir;
-    struct enc tag;             /* what a restart needs to know to go on */
-    struct store_image *image;  /* of the jobs; NULL before the first and after the last piece */
-    struct delta_writer *delta; /* of the jobs, instead of tag and image */
+    struct delta_writer *delta; /* of the jobs */
     int err;                    /* the first error of a job */
 };
 
@@ -30,8 +28,7 @@ struct snap_recv {
     uint64_t index_time;
     struct raft_conf conf;
     struct incoming *in;
-    bool is_delta;
-    const struct delta_plan *plan; /* NULL: an image, or the list of files is not written yet */
+    const struct delta_plan *plan; /* NULL: the list of files is not written yet */
     bool plan_sent;                /* on this link */
     uint64_t offset;               /* bytes taken: written */
     uint64_t received;             /* the same, and bytes that are being written */
@@ -39,7 +36,6 @@ struct snap_recv {
     uint64_t promised;             /* the room that the rest of the stream will take */
     uint64_t earlier_bytes;        /* of the first plan's stream, once there is a second */
     uint64_t adopted;              /* bytes of local pages */
-    bool takes_gaps;               /* the sender can leave out parts of files */
     bool asked; /* the sender asks where to go on: answered once no write is under way */
     bool last_received;
     bool complete;     /* all is there and durable; to be installed */
@@ -53,9 +49,6 @@ struct snap_recv {
 /* --- snapshot_recv.c: the state arrives --- */
 
 char *snapshot_recv_dir(const char *group_dir); /* where it is written; the caller frees it */
-/* Takes up a transfer that a restart interrupted; it goes on when its sender asks. False: there is
- * none. */
-bool snapshot_recv_resume(struct group *g);
 /* Called in a job (store.h): removes what an earlier run was receiving. */
 void snapshot_recv_clean(struct store_maker *stores, const char *group_dir);
 void snapshot_recv_tick(struct group *g);

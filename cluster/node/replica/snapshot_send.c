@@ -37,7 +37,7 @@ struct snap_piece {
     struct snap_send *send; /* NULL: the transfer has ended */
     struct checkpoint *checkpoint;
     uint64_t offset;
-    struct delta_chunk chunk; /* of an image only its length */
+    struct delta_chunk chunk;
     uint32_t crc;
     bool read; /* the job has ended */
     int err;
@@ -307,7 +307,7 @@ static int send_chunk(struct snap_send *s, struct conn *c, struct bytes data, ui
     struct enc conf = {0};
     const struct checkpoint *cp = s->checkpoint;
     wire_put_conf(&conf, &cp->conf);
-    struct msg_snap_chunk m = {
+    const struct msg_snap_delta m = {
         .gid = s->group->gid,
         .term = s->term,
         .index = cp->index,
@@ -318,13 +318,10 @@ static int send_chunk(struct snap_send *s, struct conn *c, struct bytes data, ui
         .last = last,
         .conf = enc_view(&conf),
         .data = data,
+        .crc = crc,
     };
     enc_reset(&n->out);
-    size_t at = frame_begin(&n->out);
-    enc_snap_chunk(&n->out, &m);
-    if (cp->offer)
-        enc_u32(&n->out, crc); /* which makes it a SNAP_DELTA */
-    frame_end(&n->out, at, cp->offer ? MSG_snap_delta : MSG_snap_chunk, s->id);
+    FRAME(&n->out, snap_delta, s->id, &m);
     enc_finish(&conf);
     return conn_send(c, enc_view(&n->out));
 }
@@ -332,12 +329,7 @@ static int send_chunk(struct snap_send *s, struct conn *c, struct bytes data, ui
 static void read_work(struct store_job *j)
 {
     struct snap_piece *p = container_of(j, struct snap_piece, job);
-    struct checkpoint *c = p->checkpoint;
-    const size_t n = p->chunk.n;
-    if (c->offer)
-        p->err = delta_read(c->offer, &p->chunk, p->data, &p->crc);
-    else if (c->stores->image_read(c->image, p->data, n, p->offset) != (int64_t)n)
-        p->err = -ERR_IO;
+    p->err = delta_read(p->checkpoint->offer, &p->chunk, p->data, &p->crc);
 }
 
 static void read_done(struct store_job *j)
@@ -354,9 +346,7 @@ static void read_piece(struct snap_send *s, uint64_t offset)
 {
     struct checkpoint *c = s->checkpoint;
     const size_t max = s->group->node->config.snapshot_chunk;
-    const struct delta_chunk chunk =
-        c->offer ? delta_locate(c->offer, s->selection, offset, max)
-                 : (struct delta_chunk){.n = (size_t)MIN(c->size - offset, max)};
+    const struct delta_chunk chunk = delta_locate(c->offer, s->selection, offset, max);
     struct snap_piece *p = g_malloc(sizeof(*p) + chunk.n);
     *p = (struct snap_piece){
         .job = {.work = read_work, .done = read_done},
@@ -378,15 +368,15 @@ static bool has_budget(const struct snap_send *s)
     return s->urgent || pace_allows(n, PACE_STATE, share);
 }
 
-/* Of an offer only the list may go before the follower has said what it needs. */
+/* Only the list may go before the follower has said what it needs. */
 static bool awaits_selection(const struct snap_send *s)
 {
-    return s->checkpoint->offer && !s->selection;
+    return !s->selection;
 }
 
 static uint64_t list_size(const struct snap_send *s)
 {
-    return s->checkpoint->offer ? delta_offer_list_size(s->checkpoint->offer) : 0;
+    return delta_offer_list_size(s->checkpoint->offer);
 }
 
 static uint64_t stream_end(const struct snap_send *s)
@@ -404,7 +394,7 @@ static uint64_t window_of(const struct snap_send *s)
 {
     const struct node *n = s->group->node;
     const unsigned share = SNAP_DELTA_WINDOW * SNAP_SENDS_MAX / MAX(n->n_sends, SNAP_SENDS_MAX);
-    return (uint64_t)MAX(s->checkpoint->offer ? share : 0, SNAP_WINDOW) * n->config.snapshot_chunk;
+    return (uint64_t)MAX(share, SNAP_WINDOW) * n->config.snapshot_chunk;
 }
 
 /* Pieces are read while others are on their way, several at a time: else each one would wait for
@@ -612,8 +602,7 @@ static uint64_t idle_ticks(const struct snap_send *s)
     const uint64_t reused = s->checkpoint->size - MIN(s->checkpoint->size, s->size);
     const uint64_t verifying =
         s->last_sent ? s->size / VERIFIED_BYTES_PER_MS + reused / COMPARED_BYTES_PER_MS : 0;
-    return TICKS(SNAP_IDLE_MS + verifying +
-                 (offer ? (uint64_t)delta_offer_files(offer) * IDLE_FILE_MS : 0));
+    return TICKS(SNAP_IDLE_MS + verifying + (uint64_t)delta_offer_files(offer) * IDLE_FILE_MS);
 }
 
 static void consider_other_sender(const struct snap_send *s)

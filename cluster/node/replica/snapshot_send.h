@@ -19,7 +19,7 @@ struct snap_send {
     uint64_t offset, taken; /* next byte to send; what the follower has */
     uint64_t bytes_sent;    /* on all links */
     bool last_sent, has_reuse;
-    /* Of an offer: the files that the follower needs; NULL until it has said so on this link. */
+    /* The files that the follower needs; NULL until it has said so on this link. */
     struct delta_selection *selection;
     uint64_t size; /* of the stream, as far as is known */
     raft_id other; /* as in the follower's last SNAP_NEED */

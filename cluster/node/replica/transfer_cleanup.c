@@ -10,7 +10,6 @@ struct clean {
     struct node *node;
     uint32_t gid;
     char *group_dir;
-    bool received;    /* removes what was coming in, too */
     bool has_partial; /* found by the job */
     raft_id keep;
 };
@@ -48,8 +47,7 @@ static void restart_work(struct store_job *j)
     struct store_maker *stores = c->node->env.stores;
     for (unsigned i = 0; i < CHECKPOINT_SLOTS; i++)
         checkpoint_clean(stores, c->group_dir, i);
-    if (c->received)
-        snapshot_recv_clean(stores, c->group_dir);
+    snapshot_recv_clean(stores, c->group_dir);
     c->has_partial = delta_has_partial(stores->files, c->group_dir);
 }
 
@@ -57,8 +55,7 @@ static void restart_work(struct store_job *j)
 void snapshots_restart(struct group *g)
 {
     g->partial_last = last_index(g);
-    clean_submit(g, (struct clean){.job.work = restart_work,
-                                   .received = group_is_damaged(g) || !snapshot_recv_resume(g)});
+    clean_submit(g, (struct clean){.job.work = restart_work});
 }
 
 void transfer_partial_left(struct group *g)

@@ -156,10 +156,10 @@ struct inspection {
     struct store_job *reading; /* `adopt` or `read_pages`, while it is under way; else NULL */
     struct arrival arrival;
     struct same_values same;
-    bool has_pages;             /* says the state; else a member may be too old to repair a value */
+    bool has_pages;             /* says the state; else it is from before KV_CMD_PAGES */
     struct delta_writer *delta; /* if it has deferred the page files; else NULL */
     bool adopts;
-    bool takes_gaps, whole_files_fit;
+    bool whole_files_fit;
     uint64_t adopted; /* bytes */
 };
 
@@ -334,7 +334,7 @@ static void read_pages(struct inspection *i)
  * worth the sender's garbage alone. */
 static unsigned gaps_max(const struct inspection *i)
 {
-    return i->takes_gaps && (i->adopted > 0 || !i->whole_files_fit) ? FILE_GAPS_MAX : 0;
+    return i->adopted > 0 || !i->whole_files_fit ? FILE_GAPS_MAX : 0;
 }
 
 static void adopt_work(struct store_job *j)
@@ -447,7 +447,6 @@ static void inspection_begin(struct group *g)
         .unconfirmed_dir = g_build_filename(g->node->config.data_dir, "unconfirmed", NULL),
         .same.cancel = &i->arrival.cancel,
         .delta = r->plan && r->plan->has_deferred ? r->in->delta : NULL,
-        .takes_gaps = r->takes_gaps,
     };
     i->arrival = (struct arrival){.dirs = {i->own_dir, i->aside_dir, i->partial_dir},
                                   .is_same = same_values_has,

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/replica/transfer_room.h"
-#include "cluster/base/level.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/replica/damage.h"
@@ -248,7 +247,7 @@ static void ask_leader(struct group *g)
         .waits = transfer_room_waits(g),
         .room = offers_store(g) ? room_without_store(g) : 0,
     };
-    if (p && p->link && p->link->level >= LEVEL_9)
+    if (p && p->link)
         CONN_ANSWER(n, p->link->token, room_ask, 0, &m);
 }
 

@@ -21,7 +21,7 @@
  * in the order of their gids, each only while those before it are refused or get no reply.
  *
  * A member that needs a state is no part of that majority, so several may remove their stores at once.
- * One of two voters never does, nor does a follower whose leader is below LEVEL_9.
+ * One of two voters never does.
  *
  * On the node's thread.
  */

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/scrub/pass.h"
-#include "cluster/base/level.h"
 #include "cluster/node/member/clocks.h"
 #include "cluster/node/member/settings.h"
 #include "cluster/node/part.h"
@@ -91,7 +90,7 @@ static void pass_end(const struct scrub_summary *s, uint64_t now_s, struct arena
 
 /* --- the beginning ---------------------------------------------------------------------------- */
 
-/* The first pass comes one period after the cluster has reached LEVEL_6. */
+/* The first pass comes one period after the record of the scrub was made. */
 static bool pass_is_due(const struct node *n, const struct msg_scrub_state *s, uint64_t now_s)
 {
     uint64_t from = s->pass ? s->started : s->since;
@@ -136,8 +135,7 @@ static void pass_tick(struct group *g)
     CLEANUP(enc_finish) struct enc e = {0};
     struct scrub_summary s;
     struct msg_scrub_state next;
-    if (g->gid != 0 || !g->leading || n->now % LOOK_TICKS != 0 || node_level(n) < LEVEL_6 ||
-        g->applied < g->scrub_asked)
+    if (g->gid != 0 || !g->leading || n->now % LOOK_TICKS != 0 || g->applied < g->scrub_asked)
         return;
     scrub_summary_of(n, &a, &s);
     if (!next_state(g, &s, &a, &next))

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/scrub/walk.h"
-#include "cluster/base/level.h"
 #include "cluster/node/link/ask.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/member/drain.h"
+#include "cluster/node/member/level_floor.h"
 #include "cluster/node/part.h"
 #include "cluster/node/replica/readiness.h"
 #include "cluster/node/replica/refill.h"
@@ -437,7 +437,7 @@ static void walk_destroy(struct group *g)
 static void walk_tick(struct group *g)
 {
     struct node *n = g->node;
-    if (g->leading && n->now % LOOK_TICKS == 0 && node_level(n) >= LEVEL_6 && group_is_leader(g))
+    if (g->leading && n->now % LOOK_TICKS == 0 && level_floor_is_passed(n) && group_is_leader(g))
         step(g->scrub);
 }
 

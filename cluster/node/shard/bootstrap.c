@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/shard/bootstrap.h"
-#include "cluster/base/level.h"
 #include "cluster/base/search.h"
 #include "cluster/node/balance/move_batch.h"
 #include "cluster/node/balance/disk_reports.h"
 #include "cluster/node/link/ask.h"
 #include "cluster/node/link/peer.h"
+#include "cluster/node/member/level_floor.h"
 #include "cluster/node/member/records.h"
 #include "cluster/node/member/replicas.h"
 #include "cluster/node/member/zone.h"
@@ -16,7 +16,7 @@
 #define PATIENCE_MS 10000
 #define ASK_MS      2000
 #define AGAIN_MS    1000
-/* A zone is recorded only once its node has been up (LEVEL_6), and groups that are made without
+/* A zone is recorded only once its node has been up, and groups that are made without
  * zones would have to move again. So a leader that has a zone waits longer. */
 #define ZONES_PATIENCE_MS 600000
 
@@ -212,7 +212,7 @@ static bool waits_for_zones(struct bootstrap *b)
     if (!n->config.zone && zones.n == 0)
         return false;
     /* A node that has been up, and has no record by then, has no zone. */
-    if (node_level(n) >= LEVEL_6 && all_met(n, &hosts))
+    if (all_met(n, &hosts))
         b->zones_due = MIN(b->zones_due, n->now + TICKS(PATIENCE_MS));
     for (unsigned i = 0; i < hosts.n; i++)
         if (!zones_name(&zones, hosts.ids[i]))
@@ -306,7 +306,8 @@ static bool may_go_on(const struct bootstrap *b)
 {
     const struct group *g0 = b->group;
     return g0->leading && !group_is_paused(g0) && !group_is_full(g0) && !is_over(b) &&
-           g0->applied >= b->asked && g0->node->now >= b->again_at;
+           level_floor_is_passed(g0->node) && g0->applied >= b->asked &&
+           g0->node->now >= b->again_at;
 }
 
 static void bootstrap_tick(struct group *g)

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/shard/export.h"
-#include "cluster/base/level.h"
 #include "cluster/kv/shard/export.h"
 #include "cluster/node/link/ask.h"
 #include "cluster/node/link/request.h"
@@ -11,8 +10,6 @@
 #include "cluster/node/replica/page_repair.h"
 #include "cluster/node/shard/write_throttle.h"
 
-/* SHARD_PULL names no size, and its sender expects a file block with its key. */
-#define PIECE_BYTES (KIB(64) + KIB(4))
 /* Pieces of a frozen shard are larger: nobody serves it, and its own clients wait for them. */
 #define LAST_BYTES KIB(256)
 #define KEEP_MS    200
@@ -43,16 +40,6 @@ struct exports {
 };
 
 /* --- pieces ----------------------------------------------------------------------------------- */
-
-int serve_shard_pull(struct conn *c, uint64_t id, struct bytes body)
-{
-    struct node *n = c->node;
-    struct msg_shard_pull m;
-    if (dec_shard_pull(body, &n->scratch, &m) < 0)
-        return MALFORMED;
-    struct group *g = group_asked(c, id, m.gid);
-    return g ? group_read_for(g, c, id, MSG_shard_pull, body) : 0;
-}
 
 static size_t most_bytes(const struct group *g, unsigned shard, size_t asked)
 {
@@ -97,8 +84,7 @@ static int read_piece(struct group *g, struct request *r, const struct raft_read
         cold_read_park(g, r, read);
         return err;
     }
-    if (err == 0 && has_lost_pages(&piece) &&
-        (!page_repair_is_exhausted(g) || node_level(n) < LEVEL_7))
+    if (err == 0 && has_lost_pages(&piece) && !page_repair_is_exhausted(g))
         err = -ERR_BUSY;
     if (err == STORE_LOST && abandon_lost_values(g, m->shard))
         err = -ERR_BUSY;
@@ -112,19 +98,6 @@ static int read_piece(struct group *g, struct request *r, const struct raft_read
     throttle_piece(g->stages->throttle, m->shard, piece_bytes(&piece), piece.ends_pass);
     *ret = piece;
     return 0;
-}
-
-void read_shard_pull(struct group *g, struct request *r, const struct raft_read *read)
-{
-    struct msg_shard_pull pull;
-    struct msg_shard_piece piece;
-    int err = dec_shard_pull(buf_bytes(r->body), &g->node->scratch, &pull);
-    ASSERT(err == 0); /* serve_shard_pull has decoded it */
-    const struct msg_shard_stream m = {pull.gid, pull.shard, pull.num, pull.cursor, PIECE_BYTES};
-    if (read_piece(g, r, read, &m, &piece) != 0)
-        return;
-    CONN_ANSWER(g->node, r->token, shard_piece, r->id, &piece);
-    request_destroy(r);
 }
 
 /* --- streams ---------------------------------------------------------------------------------- */

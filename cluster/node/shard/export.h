@@ -23,10 +23,7 @@ extern const struct replica_part export_part;
 bool exports_last_words(const struct group *g);
 size_t piece_bytes(const struct msg_shard_piece *p); /* of its rows */
 
-/* SHARD_PULL, for the table of serve.c: serve_shard_pull parks it for a read point, read_shard_pull
- * answers it then. */
-NODISCARD int serve_shard_pull(struct conn *c, uint64_t id, struct bytes body);
-void read_shard_pull(struct group *g, struct request *r, const struct raft_read *read);
-/* The same for SHARD_STREAM. */
+/* SHARD_STREAM, for the table of serve.c: serve_shard_stream parks it for a read point, and
+ * read_shard_stream answers it then. */
 NODISCARD int serve_shard_stream(struct conn *c, uint64_t id, struct bytes body);
 void read_shard_stream(struct group *g, struct request *r, const struct raft_read *read);

@@ -8,7 +8,7 @@
  * before it stopped; only how close the end is, is in memory. Each step is an entry of one of the
  * groups. It may be logged twice, and is refused when it comes too late.
  *
- *   BEGIN     at the old owner, which goes on serving. Then, piece by piece, PULL there and STAGE
+ *   BEGIN     at the old owner, which goes on serving. Then, piece by piece, a pull there and STAGE
  *             here, until a pass over what was written meanwhile was short (write_throttle.h sees to it
  *             that most often one is), or until the 32nd pass.
  *   CLOSE     at the old owner: no new transactions over several groups. A move of the planner goes on

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/shard/import_copy.h"
-#include "cluster/base/level.h"
 #include "cluster/node/link/ask.h"
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/request.h"
@@ -158,12 +157,10 @@ static int decode_piece(const struct import_copy *c, unsigned type, struct bytes
                         struct arena *a, struct msg_shard_piece *ret)
 {
     struct dec d = dec_of(body);
-    if (type == MSG_shard_stream_reply) {
-        if (!bytes_eq(dec_bytes(&d), enc_view(&c->cursor)))
-            return -ERR_STALE;
-    } else if (type != MSG_shard_piece || c->is_streaming) {
+    if (type != MSG_shard_stream_reply)
         return -ERR_INVALID;
-    }
+    if (!bytes_eq(dec_bytes(&d), enc_view(&c->cursor)))
+        return -ERR_STALE;
     if (!dec_ok(&d) || dec_shard_piece(bytes_of(d.p, d.n), a, ret) < 0 || ret->status != 0)
         return -ERR_INVALID;
     return 0;
@@ -187,7 +184,7 @@ static int take_piece(struct piece *p, unsigned type, struct bytes body)
         return err;
     c->on_piece(c, &got);
     c->is_amid = !got.ends_pass;
-    c->is_streaming = type == MSG_shard_stream_reply;
+    c->is_streaming = true;
     if (got.ends_pass) {
         drop_pulls(c);
         c->state = COPY_DRAINS;
@@ -211,11 +208,6 @@ static void on_pulled(void *ctx, int err, unsigned type, struct bytes body)
     import_copy_poll(c);
 }
 
-static bool can_stream(const struct import_copy *c)
-{
-    return node_level(c->group->node) >= LEVEL_8;
-}
-
 static void pull(struct import_copy *c, uint64_t bytes)
 {
     struct node *n = c->group->node;
@@ -228,14 +220,10 @@ static void pull(struct import_copy *c, uint64_t bytes)
         .bytes = (uint32_t)bytes,
         .follows = c->is_streaming,
     };
-    if (can_stream(c))
-        enc_shard_stream(&e, &m);
-    else
-        enc_shard_pull(&e, &(const struct msg_shard_pull){m.gid, m.shard, m.num, m.cursor});
+    enc_shard_stream(&e, &m);
     struct piece *p = g_new(struct piece, 1);
     *p = (struct piece){.copy = c, .step = pace_step_begin(n, &c->window, bytes)};
-    p->ask = ask_pull(n, m.gid, can_stream(c) ? MSG_shard_stream : MSG_shard_pull, enc_view(&e),
-                      PULL_MS, on_pulled, p);
+    p->ask = ask_pull(n, m.gid, MSG_shard_stream, enc_view(&e), PULL_MS, on_pulled, p);
     g_queue_push_tail(&c->pulls, p);
     c->in_flight += bytes;
 }
@@ -243,8 +231,7 @@ static void pull(struct import_copy *c, uint64_t bytes)
 static uint64_t next_bytes(const struct import_copy *c)
 {
     const struct delay_window *w = &c->window;
-    const uint64_t most = can_stream(c) ? w->least * PIECE_MOST : w->least;
-    return CLAMP(w->size / WINDOW_PIECES_LEAST, w->least, most);
+    return CLAMP(w->size / WINDOW_PIECES_LEAST, w->least, w->least * PIECE_MOST);
 }
 
 /* May a piece of so many bytes be pulled now? If so, they are counted. The first piece of a pass waits

@@ -3,8 +3,7 @@
  * import_copy.h - copies the pages of an incoming shard, or one pass over it (kv/shard/export.h).
  *
  * Several pieces are pulled, and several are committed, at once. A piece is in flight until all voters
- * that answer have it, so the window (replica/pace.h) fits the slowest link and disk among them. Below
- * LEVEL_8 only one small piece is pulled at a time.
+ * that answer have it, so the window (replica/pace.h) fits the slowest link and disk among them.
  *
  * The state machine checks only the number of a STAGE. So two rules here ensure that no row is left out:
  *   - A piece is logged only if it begins at the cursor behind the one that was logged before it.

@@ -52,7 +52,7 @@ static void answer(struct node *n, const struct measurement *m, const struct net
     };
     if (m->asker == n->config.id) {
         n->sampler->on_sample(n, m->ticket, &sample);
-    } else if (peer_reports(asker)) {
+    } else if (asker && asker->link) {
         enc_reset(&n->out);
         FRAME(&n->out, link_sample, m->ticket, &sample);
         congestion_send_urgent(n, asker, enc_view(&n->out));
@@ -120,7 +120,7 @@ uint64_t sampler_ask(struct node *n, uint32_t from, const struct msg_link_measur
     const struct peer *p = peer_find(n, from);
     if (from == n->config.id) {
         begin(n, from, ticket, m);
-    } else if (peer_reports(p)) {
+    } else if (p && p->link) {
         enc_reset(&n->out);
         FRAME(&n->out, link_measure, ticket, m);
         congestion_send_urgent(n, p, enc_view(&n->out));

@@ -112,7 +112,7 @@ static void judge_reads(struct node *n)
     bool is_asked = false;
     for (unsigned i = 0; i < n->n_peers; i++) {
         const struct msg_node_report *r = report_fresh(n, n->peers[i]);
-        linked += peer_reports(n->peers[i]);
+        linked += n->peers[i]->link != NULL;
         is_asked |= r->wants_read_time;
         if (r->read_us > 0)
             sorted_add(&others, r->read_us);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/snapshot/mark.h"
 
-#include "cluster/base/level.h"
 #include "cluster/node/hold.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/replica/space.h"
@@ -16,8 +15,6 @@ int serve_snapshot_probe(struct conn *c, uint64_t id, struct bytes body)
     struct group *g = hold_led_group(c, id, m.gid);
     if (!g)
         return 0;
-    if (node_level(n) < LEVEL_6) /* the asker has heard of it first */
-        return -ERR_BUSY;
     const struct msg_snapshot_ready reply = {.shards = (uint16_t)kv_shards_served(g->kv)};
     if (reply.shards > 0 && space_is_short(n))
         return -ERR_NO_SPACE;
@@ -39,7 +36,7 @@ int serve_snapshot_hold(struct conn *c, uint64_t id, struct bytes body)
         conn_answer_status(c->node, c->token, id, 0, 0, NULL);
         return 0;
     }
-    int err = node_level(c->node) < LEVEL_6 ? -ERR_BUSY : hold_begin(g, owner);
+    int err = hold_begin(g, owner);
     return err < 0 ? err : hold_answer_when_quiet(g, c, id);
 }
 

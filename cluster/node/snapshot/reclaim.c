@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/snapshot/reclaim.h"
 
-#include "cluster/base/level.h"
 #include "cluster/kv/meta/snapshot_catalog.h"
 #include "cluster/kv/snapshot/marks.h"
 #include "cluster/node/link/ask.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/link/route.h"
+#include "cluster/node/member/level_floor.h"
 #include "cluster/node/part.h"
 #include "cluster/node/replica/cold_read.h"
 #include "cluster/node/replica/damage.h"
@@ -149,10 +149,10 @@ static bool sweep(struct group *g)
 static void reclaim_work(struct group *g)
 {
     struct reclaim *h = g->reclaim;
-    if (!h || h->ask || node_level(g->node) < LEVEL_6 || !group_is_leader(g))
+    if (!h || h->ask || !level_floor_is_passed(g->node) || !group_is_leader(g))
         return;
     /* At once, for what is written before stays in blob files. */
-    if (node_level(g->node) >= LEVEL_7 && !kv_has_pages(g->kv)) {
+    if (!kv_has_pages(g->kv)) {
         h->check = true;
         propose(g, KV_CMD_PAGES, BYTES_NONE);
         return;

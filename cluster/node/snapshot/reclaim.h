@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * reclaim.h - what each group's leader does for the marks and the history of its shards
- * (cluster/kv/snapshot/marks.h), from LEVEL_6 on. It has one such entry in the log at a time:
+ * (cluster/kv/snapshot/marks.h). It has one such entry in the log at a time:
  *
  *   BODIES     if a shard does not store large values apart yet
  *   MARK_DROP  for the marks that this node's replica of group 0 shows as gone (snapshot_is_gone). The one

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/snapshot/serve.h"
 
-#include "cluster/base/level.h"
 #include "cluster/kv/meta/snapshot_catalog.h"
 #include "cluster/node/member/clocks.h"
+#include "cluster/node/member/level_floor.h"
 #include "cluster/node/part.h"
 #include "cluster/node/snapshot/name_leases.h"
 #include "cluster/node/snapshot/schedule.h"
@@ -231,7 +231,7 @@ static void follow_schedule(struct snapshot_server *l)
 
 static void server_house(struct group *g)
 {
-    if (g->gid != 0 || !g->leading || !group_is_leader(g) || node_level(g->node) < LEVEL_6)
+    if (g->gid != 0 || !g->leading || !group_is_leader(g) || !level_floor_is_passed(g->node))
         return;
     struct snapshot_server *l = leader_of(g);
     /* Skip the number of an abandoned attempt. REMOVE would be wrong: the attempt's COMPLETE may
@@ -295,13 +295,11 @@ static int await_read_point(struct conn *c, uint64_t id, unsigned type, struct b
 static struct snapshot_server *at_read_point(struct group *g, struct request *r,
                                              const struct raft_read *read)
 {
-    const struct node *n = g->node;
     if (!group_read_holds(g, read, r))
         return NULL;
-    if (node_level(n) >= LEVEL_6)
+    if (level_floor_is_passed(g->node))
         return leader_of(g);
-    /* The asker may have heard of the new level first. */
-    request_fail(r, n->level_due >= LEVEL_6 ? -ERR_BUSY : -ERR_FORMAT, 0, NULL);
+    request_fail(r, -ERR_BUSY, 0, NULL);
     return NULL;
 }
 

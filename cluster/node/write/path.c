@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/write/path.h"
-#include "cluster/base/level.h"
 #include "cluster/base/proto/delegation.h"
 #include "cluster/kv/snapshot/clone.h"
 #include "cluster/node/fence.h"
@@ -31,20 +30,12 @@ static int answer_if_applied(struct group *g, struct write_request *w)
     return STAGE_TAKEN;
 }
 
-static int check_level(struct group *g, struct write_request *w)
-{
-    const bool is_clone = w->kind == WRITE_TXN && clone_write(&w->txn);
-    return is_clone && node_level(g->node) < LEVEL_6 ? -ERR_BUSY : 0;
-}
-
 static int check_space(struct group *g, const struct write_request *w)
 {
     const struct msg_txn *t = &w->txn;
     const bool is_prepare = w->kind == WRITE_PREPARE;
     const bool is_owed = is_prepare ? w->command.wait & PREPARE_OF_BATCH : delegation_is_used(t);
-    if (!is_owed)
-        return space_check(g, t, is_prepare);
-    return !is_prepare && node_level(g->node) < LEVEL_6 ? -ERR_BUSY : space_check_owed(g, t);
+    return is_owed ? space_check_owed(g, t) : space_check(g, t, is_prepare);
 }
 
 /* A TAKE for which there is no space is logged all the same, as one that fails: an earlier copy may be in the log,
@@ -120,8 +111,7 @@ const struct stage write_stages[WRITE_STAGES] = {
                          .admit = answer_if_applied,
                          .resume = RESUME_AT_START,
                          .ends_with_conn = true},
-    [STAGE_WINDOW] = {.before = check_level,
-                      .kinds = WRITE_TXN,
+    [STAGE_WINDOW] = {.kinds = WRITE_TXN,
                       .admit = write_queue_admit,
                       .resume = RESUME_AT_START,
                       .waits_once = true,

@@ -127,7 +127,7 @@ static int rewrite(struct pages *p, struct bytes key, const struct page_map *see
 }
 
 /* `end`: the file, and where it ends on the disk. All that is still readable of a short file, perhaps
- * only through an open descriptor, is copied to another one: 0.4.0 opens no store that uses such a file. */
+ * only through an open descriptor, is copied to another one, so that the store stops using it. */
 static int check_value(struct pages *p, struct page_place end, struct bytes key)
 {
     CLEANUP(arena_finish) struct arena a = {0};

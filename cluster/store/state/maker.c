@@ -3,7 +3,6 @@
 #include <sys/resource.h>
 #include "cluster/store/pages/pages.h"
 #include "cluster/store/state/dir.h"
-#include "cluster/store/state/image.h"
 #include "cluster/store/state/read_watch.h"
 #include "cluster/store/state/store_rocks.h"
 
@@ -86,23 +85,6 @@ static int maker_peek(struct store_maker *m UNUSED, const char *dir, struct byte
     err = s->ops->get(s, NULL, key, a, ret);
     s->ops->close(s);
     return err;
-}
-
-static struct store_image *maker_image_open(struct store_maker *m UNUSED, const char *dir)
-{
-    return image_open(dir);
-}
-
-static int maker_image_create(struct store_maker *m UNUSED, const char *dir, struct bytes tag,
-                              struct store_image **ret)
-{
-    return image_create(dir, tag, ret);
-}
-
-static int maker_image_resume(struct store_maker *m UNUSED, const char *dir, struct arena *a,
-                              struct bytes *ret_tag, uint64_t *ret_offset, struct store_image **ret)
-{
-    return image_resume(dir, a, ret_tag, ret_offset, ret);
 }
 
 static void maker_submit(struct store_maker *m, struct store_job *j)
@@ -201,14 +183,6 @@ struct store_maker *store_rocks_maker_create(void)
         .destroy = maker_destroy,
         .replace = maker_replace,
         .peek = maker_peek,
-        .image_open = maker_image_open,
-        .image_size = image_size,
-        .image_read = image_read,
-        .image_close = image_close,
-        .image_create = maker_image_create,
-        .image_resume = maker_image_resume,
-        .image_write = image_write,
-        .image_finish = image_finish,
         .files = store_files_posix(),
         .submit = maker_submit,
         .submit_read = maker_submit_read,

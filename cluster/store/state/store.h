@@ -259,8 +259,8 @@ int store_rocks_open_read(const char *dir, struct store **ret, struct errmsg *ms
 /* The block cache that all stores of the process share. 0, as at first: it follows their size. */
 void store_rocks_set_cache(uint64_t bytes);
 
-/* How a node makes, lists, removes and replaces stores: real directories or images of a mem disk.
- * (job): all up to image_finish, on different directories and images than the owner's thread. */
+/* How a node makes, lists, removes and replaces stores: real directories or those of a mem disk.
+ * (job): all up to peek, on different directories than the owner's thread. */
 struct store_maker {
     int (*open)(struct store_maker *m, const char *dir, struct store **ret, struct errmsg *msg);
     int (*destroy)(struct store_maker *m, const char *dir); /* removes it; absent is fine */
@@ -270,22 +270,7 @@ struct store_maker {
     /* One value of a store that nobody has open: as store_ops.get, but not of an editable key. */
     int (*peek)(struct store_maker *m, const char *dir, struct bytes key, struct arena *a,
                 struct bytes *ret);
-    /* A checkpoint as one byte stream, for snapshot transfer. */
-    struct store_image *(*image_open)(struct store_maker *m, const char *dir);
-    /* Also of one that is written: 0 until that is known, soon after its beginning. */
-    uint64_t (*image_size)(struct store_image *i);
-    int64_t (*image_read)(struct store_image *i, void *p, size_t n, uint64_t off);
-    void (*image_close)(struct store_image *i);
-    /* The other way: bytes in order; finish fsyncs everything and checks the stream's checksums. */
-    int (*image_create)(struct store_maker *m, const char *dir, struct bytes tag,
-                        struct store_image **ret);
-    /* One that was not finished, maybe by an earlier process: what it was tagged with, and the byte
-     * from which to go on. -ERR_NOT_FOUND: there is none. */
-    int (*image_resume)(struct store_maker *m, const char *dir, struct arena *a,
-                        struct bytes *ret_tag, uint64_t *ret_offset, struct store_image **ret);
-    int (*image_write)(struct store_image *i, const void *p, size_t n);
-    int (*image_finish)(struct store_image *i); /* closes; on error the directory is removed */
-    /* The file system that the directories are on, for a transfer of only some files (delta.h). */
+    /* The file system that the directories are on, for state transfers (delta.h). */
     struct store_files *files;
     void (*submit)(struct store_maker *m, struct store_job *j);
     /* A job that only reads open stores. Several run at once, beside the other jobs, and end in any
@@ -311,8 +296,6 @@ struct store_maker {
     void (*wake)(void *arg);
     void *wake_arg;
 };
-/* image_open gives NULL if there is no such directory or it cannot be read. image_close
- * of one that is being written leaves it, to be resumed or destroyed. */
 struct store_maker *store_rocks_maker_create(void);
 static inline void store_maker_destroy(struct store_maker *m)
 {

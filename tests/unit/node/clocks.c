@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Clocks that are wrong, and the dates that files get (clocks.h). */
-#include "cluster/base/level.h"
+#include "cluster/node/member/level_floor.h"
 #include "tests/unit/node/cluster.h"
 
 #define SECOND_NS UINT64_C(1000000000)
@@ -24,11 +24,10 @@ static uint64_t truth(struct cluster *c)
     return c->now * TICK_MS * 1000000 + 1700000000 * SECOND_NS;
 }
 
-/* That may log what came with LEVEL_2. */
 static struct cluster *cluster_of(unsigned n)
 {
     struct cluster *c = cluster_create(&(struct cluster_options){.n = n});
-    EVENTUALLY(c, node_level(c->nodes[0].node) >= LEVEL_2);
+    EVENTUALLY(c, level_floor_is_passed(c->nodes[0].node));
     return c;
 }
 
@@ -152,17 +151,6 @@ TEST(of_two_clocks_that_differ_the_earlier_is_believed)
     let_them_compare(c);
     EVENTUALLY(c, cluster_leader(c) == 1);
     RIGHT(c);
-    cluster_destroy(c);
-}
-
-TEST(nothing_is_set_back_while_a_member_could_not_read_of_it)
-{
-    struct cluster *c = cluster_create(&(struct cluster_options){.n = 3, .level_max = LEVEL_1});
-    set_clocks(c, YEAR_S);
-    uint64_t before = date(c);
-    set_clocks(c, 0);
-    let_them_compare(c);
-    assert_true(date(c) > before);
     cluster_destroy(c);
 }
 

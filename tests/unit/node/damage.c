@@ -3,7 +3,6 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <unistd.h>
-#include "cluster/base/level.h"
 #include "tests/unit/node/operator.h"
 
 /* A group that has put k1..k40, and lost node `id`. */
@@ -189,8 +188,7 @@ TEST(a_log_that_has_all_entries_fills_a_damaged_state_store)
 {
     if (!on_rocks())
         return;
-    /* Without a new level, for which the store is flushed. */
-    struct cluster *c = with_data_of(&(struct cluster_options){.n = 3, .level_max = LEVEL_1}, 3);
+    struct cluster *c = with_data_of(&(struct cluster_options){.n = 3}, 3);
     spoil_store(c->nodes[2].dir, "echo rubbish >CURRENT");
     cluster_cut_off(c, 3, true);
     cluster_start(c, 3);

@@ -154,12 +154,4 @@ TEST(the_members_say_who_is_drained)
     cluster_destroy(c);
 }
 
-TEST(while_older_programs_take_part_no_node_is_drained)
-{
-    struct cluster *c = cluster_create(&(struct cluster_options){.n = 3, .level_max = 4});
-    EVENTUALLY(c, cluster_leader(c) != 0);
-    REFUSED(drain(c, 2), ERR_FORMAT, "upgrade all nodes and mounts first");
-    cluster_destroy(c);
-}
-
 T_MAIN()

@@ -92,19 +92,6 @@ TEST(among_full_disks_a_drained_leader_still_hands_over)
     ends_with(s, s->b, term + 1);
 }
 
-TEST(among_full_disks_of_an_older_release_each_leader_gives_way_once)
-{
-    struct cluster_options o = options(3);
-    o.level_max = LEVEL_9;
-    struct scene *s = scene_of(o);
-    const raft_term term = term_of(s);
-    for (unsigned id = 1; id <= 3; id++)
-        cluster_fill_disk(s->c, id, true);
-    cluster_run(s->c, 4 * A_WHILE);
-    assert_in_range(term_of(s), term + 1, term + 3);
-    cluster_destroy(s->c);
-}
-
 /* All nodes of these tests are on one machine. */
 TEST(nodes_of_one_machine_share_a_slow_link)
 {
@@ -218,18 +205,6 @@ TEST(no_large_batch_enters_the_log_while_the_successor_of_a_slow_leader_catches_
         .conn = &(struct conn){0}, .body = bytes_of(batch, sizeof(batch)), .txn = t};
     assert_int_equal(write_queue_admit(g, &w), -ERR_BUSY);
     cluster_destroy(s->c);
-}
-
-TEST(a_slow_leader_stays_once_an_older_release_has_handed_back)
-{
-    struct cluster_options o = options(3);
-    o.level_max = LEVEL_9;
-    struct scene *s = scene_of(o);
-    const raft_term term = term_of(s);
-    slow_down(s, s->leader, SLOW_DISK);
-    EVENTUALLY(s->c, cluster_leader(s->c) == s->a || cluster_leader(s->c) == s->b);
-    T_OK(fitness_hand_over(replica(s, cluster_leader(s->c)), s->leader, "disk nearly full"));
-    ends_with(s, s->leader, term + 2);
 }
 
 T_MAIN()

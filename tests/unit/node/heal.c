@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Nodes that stay down are healed (heal.h); nodes publish their zones (zone.h). */
-#include "cluster/base/level.h"
 #include "cluster/base/proto/heal_state.h"
 #include "cluster/node/member/replica_drop.h"
 #include "cluster/node/member/zone.h"
@@ -111,20 +110,16 @@ TEST(a_healed_node_that_returns_votes_again_and_deletes_its_replica)
     cluster_destroy(c);
 }
 
-TEST(nothing_is_healed_below_level_6)
+static bool lose_disk_reports(void *ctx UNUSED, unsigned from UNUSED, unsigned to UNUSED,
+                              const struct frame *f)
 {
-    struct cluster *c =
-        with_data(&(struct cluster_options){.n = 5, .heal_after_s = AFTER_S, .level_max = LEVEL_5});
-    cluster_kill(c, 1);
-    cluster_run(c, LONG);
-    assert_true(conf_is(c, 1, "123") && conf_is(c, 0, "12345"));
-    cluster_destroy(c);
+    return f->type != MSG_disk_report;
 }
 
 TEST(nodes_that_send_no_disk_reports_are_healed)
 {
-    struct cluster *c =
-        with_data(&(struct cluster_options){.n = 4, .heal_after_s = AFTER_S, .level_max = LEVEL_6});
+    struct cluster *c = with_data(&(struct cluster_options){.n = 4, .heal_after_s = AFTER_S});
+    c->watch = lose_disk_reports;
     cluster_kill(c, 1);
     EVENTUALLY(c, conf_is(c, 1, "234"));
     cluster_destroy(c);
@@ -271,19 +266,6 @@ TEST(a_nodes_zone_follows_its_configuration_and_is_known_while_it_is_down)
     cluster_destroy(c);
 }
 
-/* The host of all nodes here is "node". */
-TEST(a_node_without_a_zone_joins_that_of_its_host_from_level_8_on)
-{
-    for (unsigned level = LEVEL_7; level <= LEVEL_8; level++) {
-        struct cluster *c = cluster_create(
-            &(struct cluster_options){.n = 3, .zones = {"node", "b"}, .level_max = level});
-        EVENTUALLY(c, node_level(c->nodes[1].node) == level && zone_is(c, 1, "node") &&
-                          zone_is(c, 2, "b"));
-        assert_true(zone_is(c, 3, level == LEVEL_8 ? "node" : NULL));
-        cluster_destroy(c);
-    }
-}
-
 TEST(a_new_cluster_spreads_its_groups_over_the_zones_even_if_a_node_starts_late)
 {
     struct cluster *c = cluster_create(
@@ -328,6 +310,15 @@ TEST(a_new_cluster_survives_the_loss_of_a_zone_with_most_of_its_nodes)
     uint64_t client = multi_session(c);
     for (unsigned i = 0; i < KEYS; i++)
         assert_int_equal(multi_put(c, client, i + 1, i, "key", bytes_str("value")), 0);
+    cluster_destroy(c);
+}
+
+/* The host of all nodes here is "node". */
+TEST(a_node_without_a_zone_joins_that_of_its_host)
+{
+    struct cluster *c = cluster_create(&(struct cluster_options){.n = 3, .zones = {"node", "b"}});
+    EVENTUALLY(c, zone_is(c, 1, "node") && zone_is(c, 2, "b"));
+    assert_true(zone_is(c, 3, "node"));
     cluster_destroy(c);
 }
 

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Shards that move between groups while they are used (import.h). */
-#include "cluster/base/level.h"
 #include "cluster/node/impl.h"
 #include "cluster/node/replica/pace.h"
 #include "cluster/node/shard/import.h"
@@ -155,9 +154,9 @@ static bool watch_pieces(void *ctx, unsigned from, unsigned to, const struct fra
 }
 
 /* Moves a shard between two nodes, and returns how often the receiver synced its log for that. */
-static uint64_t move_blocks(unsigned level, struct pieces *p)
+static uint64_t move_blocks(struct pieces *p)
 {
-    struct cluster *c = cluster_create(&(struct cluster_options){.n = 3, .level_max = level});
+    struct cluster *c = cluster_create(&(struct cluster_options){.n = 3});
     multi_make(c, 1, "1");
     multi_make(c, 2, "2");
     multi_change(c, CONFIG_JOIN, 0, "12");
@@ -179,14 +178,14 @@ static uint64_t move_blocks(unsigned level, struct pieces *p)
 TEST(a_move_takes_few_pieces_and_syncs)
 {
     struct pieces p = {0};
-    assert_in_range(move_blocks(LEVEL_NEWEST, &p), 1, BLOCKS / 6);
+    assert_in_range(move_blocks(&p), 1, BLOCKS / 6);
     assert_in_range(p.streamed, 25, 48);
 }
 
 TEST(a_lost_piece_leaves_no_gap)
 {
     struct pieces p = {.lost_one = 10};
-    move_blocks(LEVEL_NEWEST, &p);
+    move_blocks(&p);
     assert_true(p.streamed > p.lost_one);
 }
 
@@ -224,13 +223,6 @@ TEST(a_pull_is_not_repeated_while_its_piece_may_be_queued)
 TEST(a_pull_is_repeated_on_a_quiet_link)
 {
     assert_true(pulls_of_one_piece(0) > 2);
-}
-
-TEST(no_piece_is_streamed_while_a_node_may_be_too_old)
-{
-    struct pieces p = {0};
-    move_blocks(LEVEL_7, &p);
-    assert_int_equal(p.streamed, 0);
 }
 
 TEST(other_nodes_know_for_how_long_a_node_has_readers)
@@ -462,7 +454,6 @@ T_MAIN(T(the_first_group_that_joins_takes_every_shard_from_group_0),
        T(a_move_takes_few_pieces_and_syncs), T(a_lost_piece_leaves_no_gap),
        T(a_pull_is_not_repeated_while_its_piece_may_be_queued),
        T(a_pull_is_repeated_on_a_quiet_link),
-       T(no_piece_is_streamed_while_a_node_may_be_too_old),
        T(other_nodes_know_for_how_long_a_node_has_readers),
        T(large_shards_come_one_after_another),
        T(a_shard_is_served_until_next_to_nothing_is_left_to_copy),

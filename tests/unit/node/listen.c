@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Mounts that listen to a group's leader (cluster/node/listen.h), over real nodes. */
-#include "cluster/base/level.h"
+#include "cluster/node/member/level_floor.h"
 #include "cluster/kv/kv.h"
 #include "cluster/node/callback/callbacks.h"
 #include "cluster/node/replica/group.h"
@@ -12,7 +12,7 @@ static struct cluster *start(unsigned n, struct test_client **ret)
 {
     struct cluster *c = cluster_create(&(struct cluster_options){.n = n});
     *ret = client_at_leader(c, ROLE_CLIENT);
-    EVENTUALLY(c, node_level(c->nodes[cluster_leader(c) - 1].node) >= LEVEL_2);
+    EVENTUALLY(c, level_floor_is_passed(c->nodes[cluster_leader(c) - 1].node));
     return c;
 }
 
@@ -177,7 +177,7 @@ TEST(a_leader_whose_files_went_back_to_an_old_copy_is_another_one)
     for (unsigned i = 0; i < 2; i++) {
         cluster_start(c, 1);
         k = client_at_leader(c, ROLE_CLIENT);
-        EVENTUALLY(c, node_level(c->nodes[0].node) >= LEVEL_2);
+        EVENTUALLY(c, level_floor_is_passed(c->nodes[0].node));
         terms[i] = join(k, me);
         cluster_run(c, LEASE);
         cluster_kill(c, 1);
@@ -282,16 +282,6 @@ TEST(a_client_that_may_only_read_cannot_speak_for_a_mount)
     uint64_t me = client_open_session(k);
     struct test_client *reader = client_connect(c, 1, ROLE_CLIENT, true);
     assert_int_equal(refusal(reader, ask(reader, me, 0, 0, LISTEN_LEASE)), ERR_DENIED);
-    cluster_destroy(c);
-}
-
-TEST(nobody_listens_before_all_programs_know_how)
-{
-    struct cluster *c = cluster_create(&(struct cluster_options){.n = 1, .level_max = LEVEL_1});
-    struct test_client *k = client_at_leader(c, ROLE_CLIENT);
-    uint64_t me = client_open_session(k);
-    assert_int_equal(refusal(k, ask(k, me, 0, 0, LISTEN_LEASE)), ERR_BUSY);
-    assert_false(is_listed(c, me));
     cluster_destroy(c);
 }
 

@@ -467,7 +467,7 @@ TEST(what_would_lose_the_quorum_is_refused_with_the_silent_ones_named)
 
 static bool no_snapshot(void *ctx, unsigned from, unsigned to, const struct frame *f)
 {
-    return f->type != MSG_snap_chunk && f->type != MSG_snap_delta;
+    return f->type != MSG_snap_delta;
 }
 
 /* Three voters, of whom one answers but has nothing, and gets nothing until c->watch is NULL. */

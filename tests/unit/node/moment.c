@@ -2,7 +2,6 @@
 /* States of all groups as of one moment (moment.h), on three groups with an account each. */
 #include "cluster/node/moment.h"
 #include "cluster/backup/capture.h"
-#include "cluster/base/level.h"
 #include "cluster/node/replica/pinned_view.h"
 #include "tests/unit/node/bank.h"
 
@@ -277,18 +276,6 @@ TEST(only_an_administrator_may_hold_a_group)
     struct test_client *k = client_connect(r.b.c, multi_leader(r.b.c, 1), ROLE_CLIENT, false);
     assert_int_equal(status_of(&r, client_wait(k, CLIENT_ASK(k, moment_hold, &m))), ERR_DENIED);
     rig_close(&r);
-}
-
-TEST(a_cluster_with_an_older_node_takes_no_moment)
-{
-    struct cluster *c = cluster_create(&(struct cluster_options){.n = 1, .level_max = LEVEL_4});
-    const struct msg_moment_hold m = {.gid = 0, .name = NAME};
-    struct test_client *k = client_at_leader(c, ROLE_ADMIN);
-    struct msg_status s;
-    EVENTUALLY(c, node_level(c->nodes[0].node) == LEVEL_4);
-    T_OK(dec_status(client_wait(k, CLIENT_ASK(k, moment_hold, &m)).body, &c->arena, &s));
-    assert_int_equal(s.status, ERR_FORMAT);
-    cluster_destroy(c);
 }
 
 /* --- how long it stays ------------------------------------------------------------------------ */

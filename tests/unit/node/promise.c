@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What a leader promised to a mount does not change before the mount knows (cluster/node/write/invalidate.h). */
-#include "cluster/base/level.h"
+#include "cluster/node/member/level_floor.h"
 #include "cluster/node/callback/callbacks.h"
 #include "cluster/node/replica/group.h"
 #include "tests/unit/node/bank.h"
@@ -21,7 +21,7 @@ static struct two begin(unsigned n)
 {
     struct two t = {.c = cluster_create(&(struct cluster_options){.n = n})};
     t.writer = client_at_leader(t.c, ROLE_CLIENT);
-    EVENTUALLY(t.c, node_level(t.c->nodes[cluster_leader(t.c) - 1].node) >= LEVEL_2);
+    EVENTUALLY(t.c, level_floor_is_passed(t.c->nodes[cluster_leader(t.c) - 1].node));
     t.client = client_open_session(t.writer);
     struct test_client *k = client_at_leader(t.c, ROLE_CLIENT);
     t.mount = mount_join(k, 0, client_open_session(k));
@@ -69,7 +69,6 @@ TEST(a_clone_recalls_its_whole_target)
     struct kv_write clone = {KV_CLONE, test_key(t.c, ROW "a"), test_key(t.c, ROW "z"),
                              .value = test_key(t.c, "I00000002")};
     const struct msg_txn txn = {.client = t.client, .seq = 1, .n_writes = 1, .writes = &clone};
-    EVENTUALLY(t.c, node_level(t.c->nodes[0].node) >= LEVEL_6);
     assert_true(reads(&t, ROW "b", NULL));
     mount_listen(&t.mount, LISTEN_LEASE);
     cluster_run(t.c, 1);

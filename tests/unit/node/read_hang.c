@@ -72,13 +72,6 @@ TEST(it_leads_on_if_other_reads_of_the_voters_hang)
     leads_on(s);
 }
 
-TEST(it_leads_on_among_older_nodes)
-{
-    struct cluster_options o = options(3);
-    o.level_max = LEVEL_8;
-    leads_on(leader_hangs(scene_of(o)));
-}
-
 TEST(a_busy_disk_causes_no_hand_over)
 {
     struct scene *s = three();

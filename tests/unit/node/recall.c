@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Write delegations over real nodes: waiting, recalls and revocation (cluster/node/recall.h). */
-#include "cluster/base/level.h"
+#include "cluster/node/member/level_floor.h"
 #include "cluster/kv/delegations.h"
 #include "cluster/node/callback/callbacks.h"
 #include "cluster/node/replica/group.h"
@@ -69,7 +69,7 @@ static struct rig rig_on(struct cluster *c, unsigned gid, unsigned shard)
     struct rig r = {c, &c->arena, shard};
     struct msg_txn_reply reply;
     for (unsigned i = 0; i < c->n; i++)
-        EVENTUALLY(c, node_level(c->nodes[i].node) >= LEVEL_6);
+        EVENTUALLY(c, level_floor_is_passed(c->nodes[i].node));
     r.other = multi_session(c);
     uint64_t holder = multi_session(c);
     r.k = connect_to(c, gid);
@@ -315,17 +315,6 @@ TEST(a_read_only_client_and_a_guest_may_not_take)
     r.k = client_connect(r.c, 1, ROLE_GUEST, false);
     assert_int_equal(status_of(r.k, OTHER(&r, WRITE(take(r.a, 1, CLAIM(IDS(6)))))), ERR_DENIED);
     cluster_destroy(r.c);
-}
-
-TEST(below_level_6_no_operation_on_a_delegation_is_logged)
-{
-    struct cluster *c = cluster_create(&(struct cluster_options){.n = 1, .level_max = LEVEL_5});
-    struct rig r = {c, &c->arena, 1, .k = client_at_leader(c, ROLE_CLIENT)};
-    r.other = client_open_session(r.k);
-    assert_int_equal(status_of(r.k, OTHER(&r, WRITE(take(r.a, 1, CLAIM(IDS(5)))))), ERR_BUSY);
-    assert_int_equal(
-        status_of(r.k, OTHER(&r, COMPARE(delegated(r.a, 1, 0)), WRITE(put(&r, 5, "x")))), ERR_BUSY);
-    cluster_destroy(c);
 }
 
 /* --- holders that do not return it ------------------------------------------------------------ */

@@ -472,41 +472,4 @@ TEST(a_store_is_sound_again_when_the_error_has_passed)
     assert_all_whole(s);
 }
 
-/* --- older releases --------------------------------------------------------------------------- */
-
-TEST(among_older_nodes_a_damaged_replica_is_filled_as_a_suspect)
-{
-    for (unsigned i = 0; i < 4; i++) {
-        struct cluster_options o = options(2 + i % 2);
-        o.level_max = LEVEL_6;
-        struct scene *s = scene_of(o);
-        s->c->options.level_max = 0;
-        if (i < 2) {
-            kill_and_lose_store(s, s->a);
-        } else {
-            spoil_and_notice(s, s->a, "k1");
-            cluster_kill(s->c, s->a);
-        }
-        cluster_start(s->c, s->a);
-        EVENTUALLY(s->c, cluster_status(s->c, s->a).suspect);
-        EVENTUALLY(s->c, !cluster_status(s->c, s->a).suspect);
-        assert_all_whole(s);
-    }
-}
-
-TEST(an_upgraded_member_refills_another_before_the_level_has_risen)
-{
-    struct cluster_options o = options(3);
-    o.level_max = LEVEL_6;
-    struct scene *s = scene_of(o);
-    s->c->options.level_max = 0;
-    cluster_kill(s->c, s->leader);
-    cluster_kill(s->c, s->b);
-    cluster_start(s->c, s->b);
-    lose_store(s, s->a);
-    assert_whole(s, s->a);
-    assert_int_equal(node_level(s->c->nodes[s->a - 1].node), LEVEL_6);
-    cluster_destroy(s->c);
-}
-
 T_MAIN()

@@ -3,7 +3,6 @@
  * with the value BAD cannot be read, in any copy. */
 #pragma once
 
-#include "cluster/base/level.h"
 #include "cluster/kv/layout.h"
 #include "cluster/node/replica/damage.h"
 #include "cluster/node/replica/rebuild.h"

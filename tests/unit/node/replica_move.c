@@ -148,7 +148,7 @@ TEST(a_replica_moves_though_another_one_is_dead)
 
 static bool no_snapshot(void *ctx, unsigned from, unsigned to, const struct frame *f)
 {
-    return f->type != MSG_snap_chunk && f->type != MSG_snap_delta;
+    return f->type != MSG_snap_delta;
 }
 
 /* Node 3 answers, but it lacks more than the others find again in their logs, and no snapshot

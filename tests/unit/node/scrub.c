@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The scrub reads all replicas, repairs a damaged one where that is safe, and reports all else. */
-#include "cluster/base/level.h"
+#include "cluster/node/member/level_floor.h"
 #include "cluster/kv/layout.h"
 #include "cluster/node/scrub/pass.h"
 #include "cluster/node/scrub/walk.h"
@@ -32,7 +32,7 @@ static struct cluster *filled(struct cluster *c)
             assert_int_equal(multi_put(c, session, ++seq, shard, arena_printf(&c->arena, "k%u", i),
                                        bytes_of(value, sizeof(value))),
                              0);
-    EVENTUALLY(c, cluster_leader(c) != 0 && node_level(node_of(c, cluster_leader(c))) >= LEVEL_6);
+    EVENTUALLY(c, cluster_leader(c) != 0 && level_floor_is_passed(node_of(c, cluster_leader(c))));
     cluster_run(c, 50);
     return c;
 }
@@ -192,17 +192,6 @@ TEST(a_scrub_begins_by_itself_after_each_period)
     assert_in_range(first.started - first.since, 20, 21);
     EVENTUALLY(c, summary(c).state.pass > first.pass);
     assert_in_range(summary(c).state.started - first.started, 20, 21);
-    cluster_destroy(c);
-}
-
-TEST(no_scrub_begins_while_a_node_is_too_old_for_it)
-{
-    struct cluster *c = cluster_create(&(struct cluster_options){.n = 3, .level_max = LEVEL_5});
-    for (unsigned id = 1; id <= 3; id++)
-        node_of(c, id)->config.scrub_period_s = 1;
-    cluster_run(c, 300);
-    assert_int_not_equal(cluster_leader(c), 0);
-    assert_int_equal(summary(c).state_index, 0);
     cluster_destroy(c);
 }
 

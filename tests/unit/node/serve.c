@@ -415,7 +415,7 @@ TEST(random_bodies_of_every_type_do_no_harm)
     struct rng rng = t_rng();
     const unsigned types[] = {MSG_txn,        MSG_wait,         MSG_session_open, MSG_session_close,
                               MSG_keepalive,  MSG_session_list, MSG_locate,       MSG_node_status,
-                              MSG_raft_batch, MSG_snap_chunk,   MSG_snap_ack,     MSG_hello,
+                              MSG_raft_batch, MSG_snap_delta,   MSG_snap_ack,     MSG_hello,
                               MSG_check,      MSG_check_ask,    MSG_session_end,  MSG_loss_report};
     for (unsigned i = 0; i < 500; i++) {
         struct test_client *k = client_connect(c, 1, ROLE_CLIENT, false);
@@ -459,7 +459,7 @@ TEST(a_garbage_body_ends_the_link_of_a_member_too)
                               MSG_shard_stream, MSG_read_probe, MSG_reads_work,
                               MSG_node_report, MSG_link_measure, MSG_link_sample, MSG_padding,
                               MSG_snap_need_parts, MSG_room_ask, MSG_room_reply,
-                              MSG_shard_pull, MSG_group_command, MSG_snap_chunk, MSG_snap_ack,
+                              MSG_group_command, MSG_snap_ack,
                               MSG_snap_delta, MSG_snap_need,     MSG_refill_ask, MSG_refill_offer};
     cluster_kill(c, 2);
     cluster_run(c, 5);
@@ -532,7 +532,7 @@ TEST(random_messages_of_a_member_end_no_process)
         }
         struct msg_raft_batch m = {(uint32_t)rng_below(&rng, ARRAY_LEN(said) + 1), said};
         struct msg_snap_ack ack = {.id = rng_below(&rng, 3), .offset = rng_next(&rng)};
-        struct msg_snap_chunk chunk = {.term = rng_below(&rng, 12),
+        struct msg_snap_delta chunk = {.term = rng_below(&rng, 12),
                                        .index = rng_below(&rng, 30),
                                        .index_term = rng_below(&rng, 4),
                                        .id = rng_below(&rng, 3),
@@ -542,7 +542,7 @@ TEST(random_messages_of_a_member_end_no_process)
         if (what == 0)
             CLIENT_ASK(k, snap_ack, &ack);
         else if (what == 1)
-            CLIENT_ASK(k, snap_chunk, &chunk);
+            CLIENT_ASK(k, snap_delta, &chunk);
         else
             CLIENT_ASK(k, raft_batch, &m);
         cluster_run(c, i % 8 == 0);

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Sessions: opened, kept alive, expired by the leader, fenced. */
-#include "cluster/base/level.h"
 #include "tests/unit/node/cluster.h"
 
 #define TIMEOUT_TICKS (SESSION_TIMEOUT_MS / TICK_MS)
@@ -191,20 +190,7 @@ TEST(each_leader_knows_that_a_session_timed_out_until_it_is_evicted)
     cluster_destroy(c);
 }
 
-TEST(below_level_8_neither_a_time_out_nor_a_reported_loss_is_stored)
-{
-    struct cluster *c = cluster_create(&(struct cluster_options){.n = 1, .level_max = LEVEL_7});
-    struct test_client *k = client_at_leader(c, ROLE_CLIENT);
-    const struct msg_loss_report m = {client_open_session(k)};
-    assert_int_equal(frame_status(c, client_wait(k, CLIENT_ASK(k, loss_report, &m)), NULL),
-                     ERR_BUSY);
-    cluster_run(c, TIMEOUT_TICKS + 400);
-    assert_false(ask_end(c, m.client).timed_out || ask_end(c, m.client).listed);
-    cluster_destroy(c);
-}
-
 T_MAIN(T(each_leader_knows_that_a_session_timed_out_until_it_is_evicted),
-       T(below_level_8_neither_a_time_out_nor_a_reported_loss_is_stored),
        T(an_administrator_ends_a_session_and_no_client_does),
        T(a_session_that_was_heard_tells_where_it_is), T(a_silent_session_expires_and_is_fenced),
        T(a_session_that_is_heard_lives),

@@ -461,11 +461,10 @@ static struct test_node *spoilt;
 
 static int room_but_for_what_is_aside(struct disk *d, const char *path, uint64_t *ret)
 {
-    struct store_maker *m = spoilt->stores;
-    struct store_image *aside = m->image_open(m, t_path(spoilt->dir, "groups/0.damaged"));
-    if (!aside)
+    uint64_t index, term, time;
+    const char *aside = t_path(spoilt->dir, "groups/0.damaged");
+    if (kv_peek_applied(spoilt->stores, aside, &index, &term, &time) < 0)
         return spoilt->real_disk.free_bytes(d, path, ret);
-    m->image_close(aside);
     return little_room(d, path, ret);
 }
 

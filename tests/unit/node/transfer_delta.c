@@ -42,7 +42,7 @@ static struct node *node_at(const struct scene *s, unsigned id)
 }
 
 /* One node has been down while STATE was written, and the log holds hardly any of that. */
-static struct scene one_is_behind(unsigned nodes, unsigned level)
+static struct scene one_is_behind(unsigned nodes)
 {
     struct scene s = {
         .c = cluster_create(&(struct cluster_options){.n = nodes,
@@ -50,14 +50,13 @@ static struct scene one_is_behind(unsigned nodes, unsigned level)
                                                       .segment_bytes = KIB(256),
                                                       .snapshot_tick_bytes = TICK_BYTES,
                                                       .log_keep_bytes = KIB(64),
-                                                      .log_hold_bytes = KIB(128),
-                                                      .level_max = level}),
+                                                      .log_hold_bytes = KIB(128)}),
     };
     s.client = client_at_leader(s.c, ROLE_CLIENT);
     s.leader = cluster_leader(s.c);
     s.late = s.leader % nodes + 1;
     for (unsigned id = 1; id <= nodes; id++)
-        EVENTUALLY(s.c, node_level(node_at(&s, id)) == level);
+        EVENTUALLY(s.c, node_level(node_at(&s, id)) == LEVEL_NEWEST);
     for (unsigned id = 1; id <= nodes; id++) /* only whole files are kept */
         pages_set_file_pages(node_group_store(node_at(&s, id), 0)->pages, KIB(256) / PAGE_BYTES);
     s.session = client_open_session(s.client);
@@ -73,9 +72,9 @@ static uint64_t received(const struct scene *s)
     return node_at(s, s->late)->counters.snapshot_bytes_received;
 }
 
-static struct scene half_is_sent(unsigned nodes, unsigned level)
+static struct scene half_is_sent(unsigned nodes)
 {
-    struct scene s = one_is_behind(nodes, level);
+    struct scene s = one_is_behind(nodes);
     cluster_start(s.c, s.late);
     EVENTUALLY(s.c, received(&s) > STATE / 2);
     return s;
@@ -103,7 +102,7 @@ static bool has_partial(const struct scene *s, unsigned id)
 /* The rounds take 1 + 1/2 + 1/4 ... times the state. */
 TEST(a_transfer_converges_while_clients_write_at_half_its_rate)
 {
-    struct scene s = one_is_behind(3, LEVEL_NEWEST);
+    struct scene s = one_is_behind(3);
     cluster_start(s.c, s.late);
     while (!caught_up(&s)) {
         assert_true(received(&s) < 3 * STATE);
@@ -116,7 +115,7 @@ TEST(a_transfer_converges_while_clients_write_at_half_its_rate)
 
 TEST(a_follower_that_restarts_is_not_sent_again_what_it_has)
 {
-    struct scene s = half_is_sent(3, LEVEL_NEWEST);
+    struct scene s = half_is_sent(3);
     restart(&s, s.late);
     EVENTUALLY(s.c, caught_up(&s));
     assert_true(received(&s) < STATE * 3 / 4);
@@ -126,7 +125,7 @@ TEST(a_follower_that_restarts_is_not_sent_again_what_it_has)
 
 TEST(a_follower_keeps_what_it_has_after_its_leader_has_given_up)
 {
-    struct scene s = half_is_sent(3, LEVEL_NEWEST);
+    struct scene s = half_is_sent(3);
     cluster_cut_off(s.c, s.late, true);
     EVENTUALLY(s.c, cluster_logged(s.c, s.late, "snapshot-abandoned"));
     cluster_run(s.c, 2 * HOUSE_TICKS);
@@ -138,7 +137,7 @@ TEST(a_follower_keeps_what_it_has_after_its_leader_has_given_up)
 
 TEST(a_leader_that_restarts_gets_the_leadership_back_and_goes_on)
 {
-    struct scene s = half_is_sent(5, LEVEL_NEWEST);
+    struct scene s = half_is_sent(5);
     cluster_kill(s.c, s.leader);
     EVENTUALLY(s.c, cluster_leader(s.c) != 0);
     cluster_start(s.c, s.leader);
@@ -150,7 +149,7 @@ TEST(a_leader_that_restarts_gets_the_leadership_back_and_goes_on)
 
 TEST(a_new_leader_sends_its_own_files_if_the_former_one_stays_away)
 {
-    struct scene s = half_is_sent(5, LEVEL_NEWEST);
+    struct scene s = half_is_sent(5);
     cluster_kill(s.c, s.leader);
     EVENTUALLY(s.c, caught_up(&s));
     EVENTUALLY(s.c, !has_partial(&s, s.late));
@@ -159,7 +158,7 @@ TEST(a_new_leader_sends_its_own_files_if_the_former_one_stays_away)
 
 TEST(a_leader_is_not_moved_for_balance_while_it_sends)
 {
-    struct scene s = half_is_sent(3, LEVEL_NEWEST);
+    struct scene s = half_is_sent(3);
     const struct group *g = node_group(node_at(&s, s.leader), 0);
     const unsigned third = 6 - s.leader - s.late;
     assert_true(leader_spread_refuses(g, third));
@@ -169,7 +168,7 @@ TEST(a_leader_is_not_moved_for_balance_while_it_sends)
 
 TEST(a_damaged_store_keeps_its_pages_and_no_other_file)
 {
-    struct scene s = one_is_behind(3, LEVEL_NEWEST);
+    struct scene s = one_is_behind(3);
     cluster_start(s.c, s.late);
     EVENTUALLY(s.c, caught_up(&s));
     cluster_kill(s.c, s.late);
@@ -184,7 +183,7 @@ TEST(a_damaged_store_keeps_its_pages_and_no_other_file)
 
 TEST(a_damaged_replica_that_is_behind_gets_only_the_page_files_that_it_lacks)
 {
-    struct scene s = one_is_behind(3, LEVEL_NEWEST);
+    struct scene s = one_is_behind(3);
     cluster_start(s.c, s.late);
     EVENTUALLY(s.c, caught_up(&s));
     s.late = s.late % 3 + 1; /* this one was built from the log */
@@ -201,7 +200,7 @@ TEST(a_damaged_replica_that_is_behind_gets_only_the_page_files_that_it_lacks)
 /* Until its store is put aside, which here waits for a job. */
 TEST(a_replica_that_is_condemned_takes_no_snapshot)
 {
-    struct scene s = half_is_sent(3, LEVEL_NEWEST);
+    struct scene s = half_is_sent(3);
     node_at(&s, s.late)->n_cleaning++;
     rebuild_begin(node_group(node_at(&s, s.late), 0), REBUILD_SUSPECT, 0);
     const uint64_t before = received(&s);
@@ -215,7 +214,7 @@ TEST(a_replica_that_is_condemned_takes_no_snapshot)
 
 TEST(a_replica_that_is_being_dropped_takes_no_snapshot)
 {
-    struct scene s = half_is_sent(3, LEVEL_NEWEST);
+    struct scene s = half_is_sent(3);
     struct group *g = node_group(node_at(&s, s.late), 0);
     snapshot_recv_drop(g);
     replica_enter(g, PHASE_DROPPING);
@@ -226,7 +225,7 @@ TEST(a_replica_that_is_being_dropped_takes_no_snapshot)
 
 TEST(files_that_were_received_go_when_the_log_reaches_the_replica_again)
 {
-    struct scene s = one_is_behind(5, LEVEL_NEWEST);
+    struct scene s = one_is_behind(5);
     const unsigned id = s.late % 5 + 1;
     struct store_files *fs = s.c->nodes[id - 1].stores->files;
     T_OK(fs->make_dir(fs, t_path(s.c->nodes[id - 1].dir, "groups/0/partial")));
@@ -245,7 +244,7 @@ static int little_space(struct disk *d UNUSED, const char *path UNUSED, uint64_t
 
 TEST(files_that_were_received_go_when_the_disk_fills_up)
 {
-    struct scene s = half_is_sent(3, LEVEL_NEWEST);
+    struct scene s = half_is_sent(3);
     cluster_cut_off(s.c, s.late, true);
     s.c->nodes[s.late - 1].disk_ops.free_bytes = little_space;
     assert_true(has_partial(&s, s.late));
@@ -253,21 +252,26 @@ TEST(files_that_were_received_go_when_the_disk_fills_up)
     cluster_destroy(s.c);
 }
 
-static bool refuse_deltas(void *ctx UNUSED, unsigned from UNUSED, unsigned to UNUSED,
-                          const struct frame *f)
+/* Releases that sent a store as one stream kept the received part with these files, to resume it. */
+TEST(the_start_removes_a_state_that_an_old_release_had_half_received)
 {
-    assert_true(f->type != MSG_snap_delta && f->type != MSG_snap_need);
-    return true;
-}
-
-TEST(below_level_6_the_whole_image_is_sent_and_resumed)
-{
-    struct scene s = half_is_sent(3, LEVEL_5);
-    s.c->watch = refuse_deltas;
-    restart(&s, s.late);
-    EVENTUALLY(s.c, caught_up(&s));
-    assert_true(received(&s) < STATE * 3 / 4);
-    cluster_destroy(s.c);
+    struct cluster *c = cluster_create(&(struct cluster_options){.n = 1});
+    struct store_files *fs = c->nodes[0].stores->files;
+    const char *dir = t_path(c->nodes[0].dir, "groups/0.recv");
+    const char *const names[] = {".tag", ".head", "000008.sst"};
+    cluster_run(c, HOUSE_TICKS);
+    cluster_kill(c, 1);
+    T_OK(fs->make_dir(fs, dir));
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        struct store_file *f;
+        T_OK(fs->create(fs, t_path(dir, names[i]), &f));
+        fs->close(f);
+    }
+    cluster_start(c, 1);
+    cluster_run(c, HOUSE_TICKS);
+    GArray *left = NULL;
+    T_ERR(ERR_NOT_FOUND, fs->list(fs, dir, &left));
+    cluster_destroy(c);
 }
 
 T_MAIN()

@@ -31,10 +31,9 @@ static void write_values(struct scene *s, unsigned count, unsigned stride)
 }
 
 /* Node `a` was built from the log, so it shares no file with the others. It is down. */
-static struct scene *filled(unsigned nodes, unsigned level)
+static struct scene *filled(unsigned nodes)
 {
     struct cluster_options o = options(nodes);
-    o.level_max = level;
     o.segment_bytes = KIB(128);
     struct scene *s = scene = scene_of(o);
     s->c->has_damage = false;
@@ -72,25 +71,15 @@ static void replace_a_tenth_and_collect(struct scene *s)
 
 TEST(with_a_tenth_of_the_values_replaced_at_most_a_fifth_is_sent)
 {
-    struct scene *s = filled(3, LEVEL_NEWEST);
+    struct scene *s = filled(3);
     replace_a_tenth_and_collect(s);
-    assert_in_range(bytes_to_return(s), STATE / 10, STATE / 5);
-}
-
-TEST(a_sender_below_level_9_sends_the_files_with_new_pages_whole)
-{
-    struct scene *s = filled(3, LEVEL_8);
-    replace_a_tenth_and_collect(s);
-    assert_true(bytes_to_return(s) > STATE / 2);
-    s = filled(3, LEVEL_8);
-    write_values(s, VALUES / 10, 10);
     assert_in_range(bytes_to_return(s), STATE / 10, STATE / 5);
 }
 
 /* The leader's page files have garbage, but too little to be collected. */
 static struct scene *filled_with_garbage(void)
 {
-    struct scene *s = filled(3, LEVEL_NEWEST);
+    struct scene *s = filled(3);
     write_values(s, VALUES / 8, 8);
     kill_and_lose_store(s, s->a);
     return s;
@@ -137,7 +126,7 @@ static void release_reads(struct store_maker *stores)
 
 TEST(the_sender_waits_for_an_adoption_that_takes_long)
 {
-    struct scene *s = filled(3, LEVEL_NEWEST);
+    struct scene *s = filled(3);
     struct store_maker *stores = s->c->nodes[s->a - 1].stores;
     write_values(s, VALUES / 10, 10);
     cluster_start(s->c, s->a);
@@ -181,7 +170,7 @@ static void assert_waits(struct scene *s, enum replica_state why)
 
 TEST(only_what_is_fetched_needs_room)
 {
-    struct scene *s = filled(3, LEVEL_NEWEST);
+    struct scene *s = filled(3);
     write_values(s, VALUES / 20, 20);
     start_cramped(s);
     assert_whole(s, s->a);
@@ -189,16 +178,16 @@ TEST(only_what_is_fetched_needs_room)
     assert_all_whole(s);
 }
 
-static struct scene *half_is_replaced(unsigned level)
+static struct scene *half_is_replaced(void)
 {
-    struct scene *s = filled(3, level);
+    struct scene *s = filled(3);
     write_values(s, VALUES / 2, 2);
     return s;
 }
 
 TEST(a_follower_without_room_removes_its_store_and_keeps_its_log_and_vote)
 {
-    struct scene *s = half_is_replaced(LEVEL_NEWEST);
+    struct scene *s = half_is_replaced();
     start_cramped(s);
     const struct raft_status before = cluster_status(s->c, s->a);
     s->lost_type = MSG_refill_offer;
@@ -213,7 +202,7 @@ TEST(a_follower_without_room_removes_its_store_and_keeps_its_log_and_vote)
 
 TEST(another_member_refills_it_if_the_leader_dies_then)
 {
-    struct scene *s = half_is_replaced(LEVEL_NEWEST);
+    struct scene *s = half_is_replaced();
     start_cramped(s);
     EVENTUALLY(s->c, has_removed(s));
     cluster_kill(s->c, s->leader);
@@ -223,7 +212,7 @@ TEST(another_member_refills_it_if_the_leader_dies_then)
 
 TEST(it_keeps_its_store_while_no_majority_serves_without_it)
 {
-    struct scene *s = half_is_replaced(LEVEL_NEWEST);
+    struct scene *s = half_is_replaced();
     cluster_kill(s->c, s->b);
     start_cramped(s);
     assert_waits(s, REPLICA_ROOM_NO_MAJORITY);
@@ -233,7 +222,7 @@ TEST(it_keeps_its_store_while_no_majority_serves_without_it)
 
 TEST(a_damaged_member_is_no_part_of_that_majority)
 {
-    struct scene *s = half_is_replaced(LEVEL_NEWEST);
+    struct scene *s = half_is_replaced();
     s->lost_type = MSG_refill_offer;
     spoil_and_notice(s, s->b, "k1");
     start_cramped(s);
@@ -243,7 +232,7 @@ TEST(a_damaged_member_is_no_part_of_that_majority)
 
 TEST(it_keeps_its_store_until_the_leader_has_verified_its_own)
 {
-    struct scene *s = half_is_replaced(LEVEL_NEWEST);
+    struct scene *s = half_is_replaced();
     struct store_maker *stores = s->c->nodes[s->leader - 1].stores;
     hold_reads(stores);
     start_cramped(s);
@@ -252,17 +241,9 @@ TEST(it_keeps_its_store_until_the_leader_has_verified_its_own)
     assert_all_whole(s);
 }
 
-TEST(it_keeps_its_store_under_a_leader_below_level_9)
-{
-    struct scene *s = half_is_replaced(LEVEL_8);
-    start_cramped(s);
-    assert_waits(s, REPLICA_NO_ROOM);
-    cluster_destroy(s->c);
-}
-
 TEST(a_state_that_is_too_large_for_the_disk_costs_no_store_and_no_further_checkpoint)
 {
-    struct scene *s = filled(3, LEVEL_NEWEST);
+    struct scene *s = filled(3);
     struct test_node *tn = &s->c->nodes[s->a - 1];
     write_values(s, 2 * VALUES, 1);
     start_cramped(s);
@@ -284,7 +265,7 @@ static int hardly_anything(struct disk *d, const char *path, uint64_t *ret)
 
 TEST(it_keeps_its_store_if_the_live_data_would_fit_but_not_the_garbage_that_comes_with_it)
 {
-    struct scene *s = half_is_replaced(LEVEL_NEWEST);
+    struct scene *s = half_is_replaced();
     s->c->nodes[s->a - 1].disk_ops.free_bytes = hardly_anything;
     cluster_start(s->c, s->a);
     cluster_run(s->c, 2 * A_WHILE);
@@ -308,7 +289,7 @@ static void fail_a_write(struct scene *s)
 
 static struct scene *a_write_has_failed(void)
 {
-    struct scene *s = half_is_replaced(LEVEL_NEWEST);
+    struct scene *s = half_is_replaced();
     s->c->nodes[s->a - 1].disk_ops.free_bytes = constant_room;
     cluster_start(s->c, s->a);
     fail_a_write(s);
@@ -334,7 +315,7 @@ TEST(a_second_such_write_does)
 
 TEST(a_refill_that_does_not_fit_waits_for_room_too)
 {
-    struct scene *s = half_is_replaced(LEVEL_NEWEST);
+    struct scene *s = half_is_replaced();
     start_cramped(s);
     free_without_store = LITTLE;
     EVENTUALLY(s->c, has_removed(s));
@@ -363,7 +344,7 @@ static void write_group_1(struct scene *s, uint8_t fill)
 /* Node `a` is down, and has missed all values of group 1 and so many of group 0. */
 static struct scene *two_groups_are_replaced(unsigned values)
 {
-    struct scene *s = filled(3, LEVEL_NEWEST);
+    struct scene *s = filled(3);
     cluster_start(s->c, s->a);
     multi_make(s->c, 1, "123");
     multi_change(s->c, CONFIG_JOIN, 0, "01");

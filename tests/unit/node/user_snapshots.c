@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Taking and removing snapshots (cluster/node/snapshot), on three groups with an account each. */
-#include "cluster/base/level.h"
 #include "cluster/kv/meta/snapshot_catalog.h"
 #include "cluster/kv/snapshot/marks.h"
 #include "cluster/node/hold.h"
@@ -330,20 +329,6 @@ TEST(a_snapshot_is_not_listed_while_a_shard_is_between_two_groups)
     }
     assert_true(listed()->next > 1 + catalog.n); /* some attempts got as far as the marks */
     bank_close(&bank);
-}
-
-TEST(below_level_6_none_is_taken)
-{
-    struct cluster *c = cluster_create(&(struct cluster_options){.n = 1, .level_max = LEVEL_5});
-    bank = (struct bank){.c = c};
-    assert_int_equal(status_of(try_take("a", SNAPSHOT_MANUAL)), ERR_FORMAT);
-    cluster_run(c, 3 * HOUSE_TICKS);
-    assert_false(kv_stores_bodies(multi_kv(c, 0), 0));
-    c->options.level_max = LEVEL_6;
-    cluster_restart(c);
-    EVENTUALLY(c, multi_kv(c, 0) && kv_stores_bodies(multi_kv(c, 0), 0));
-    take("a");
-    cluster_destroy(c);
 }
 
 /* --- removing --------------------------------------------------------------------------------- */

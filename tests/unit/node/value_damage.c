@@ -3,23 +3,21 @@
  * stores are RocksDB's, and the bits flip in their files. */
 #include <fcntl.h>
 #include <unistd.h>
-#include "cluster/base/level.h"
 #include "cluster/kv/meta/snapshot_catalog.h"
 #include "cluster/kv/snapshot/marks.h"
 #include "cluster/node/hold.h"
 #include "cluster/node/member/membership.h"
 #include "cluster/node/replica/table.h"
 #include "cluster/store/pages/damage.h"
+#include "tests/lib/old_values.h"
 #include "tests/unit/node/multi.h"
 
 #define SHARD   1
 #define SIZE    KIB(64)
 #define A_WHILE 300 /* ticks */
 
-/* The level at which the value is written decides how it is stored. */
-#define INLINE LEVEL_5
-#define BLOB   LEVEL_6
-#define PAGED  LEVEL_7
+/* How the value is stored. Only early releases write the first two. */
+enum stored { INLINE, BLOB, PAGED };
 
 /* Group 1 has all shards, and in SHARD the key "large". */
 struct scene {
@@ -62,15 +60,21 @@ static void flush(struct scene *s)
     cluster_run(s->c, 2 * HOUSE_TICKS);
 }
 
-static struct scene setup(unsigned n, const char *members, unsigned level)
+static struct scene setup(unsigned n, const char *members, enum stored how)
 {
-    struct cluster *c = cluster_create(
-        &(struct cluster_options){.n = n, .level_max = level, .log_keep_bytes = 4000});
+    struct cluster *c = cluster_create(&(struct cluster_options){.n = n, .log_keep_bytes = 4000});
     struct rng rng;
     c->has_damage = true;
+    for (unsigned i = 0; i < n; i++)
+        old_values_keep(c->nodes[i].node, how != PAGED);
     multi_make(c, 1, members);
     multi_change(c, CONFIG_JOIN, 0, "1");
-    EVENTUALLY(c, multi_settled(c) && (level < BLOB || kv_stores_bodies(multi_kv(c, 1), SHARD)));
+    EVENTUALLY(c, multi_settled(c) && multi_leader(c, 1) != 0);
+    struct group *g = node_group(c->nodes[multi_leader(c, 1) - 1].node, 1);
+    if (how == BLOB)
+        T_OK(group_propose(g, KV_CMD_BODIES, BYTES_NONE, NULL));
+    EVENTUALLY(c, kv_stores_bodies(g->kv, SHARD) == (how != INLINE));
+    assert_int_equal(kv_has_pages(g->kv), how == PAGED);
     struct scene s = {c, multi_session(c), 0, multi_key(c, SHARD, "large"),
                       arena_alloc(&c->arena, SIZE)};
     rng_seed(&rng, 1);
@@ -78,7 +82,6 @@ static struct scene setup(unsigned n, const char *members, unsigned level)
         put_le64(s.value + i, rng_next(&rng));
     put(&s, SHARD, "large", bytes_of(s.value, SIZE));
     flush(&s);
-    c->options.level_max = 0;
     cluster_restart(c);
     EVENTUALLY(c, multi_kv(c, 1) && kv_has_pages(multi_kv(c, 1)) &&
                       kv_stores_bodies(multi_kv(c, 1), SHARD));
@@ -347,8 +350,8 @@ static const char *const others[] = {NULL, "23", "13", "12"};
 
 TEST(a_member_stays_until_its_successor_has_fetched_the_last_copy)
 {
-    for (unsigned level = BLOB; level <= PAGED; level++) {
-        struct scene s = setup(4, "123", level);
+    for (enum stored how = BLOB; how <= PAGED; how++) {
+        struct scene s = setup(4, "123", how);
         const unsigned leaving = leader(&s) % 3 + 1;
         flip_all_but(&s, leaving);
         s.c->watch = loses_copies;
@@ -422,8 +425,8 @@ static void cut_log(struct scene *s)
 
 TEST(a_transfer_keeps_the_last_copy_from_the_store_that_it_replaces)
 {
-    for (unsigned level = INLINE; level <= PAGED; level++) {
-        struct scene s = setup(3, "123", level);
+    for (enum stored how = INLINE; how <= PAGED; how++) {
+        struct scene s = setup(3, "123", how);
         cluster_kill(s.c, 3);
         cut_log(&s);
         flip_all_but(&s, 3);

@@ -324,28 +324,6 @@ TEST(the_files_of_a_checkpoint_never_grow)
     assert_int_equal(file_list_at(files, 0)->size, BLOCK);
 }
 
-TEST(an_image_carries_the_page_files)
-{
-    FIXTURE(f);
-    struct store_maker *m = store_mem_maker_create(f->disk);
-    struct store_image *to;
-    fill_files(f, 2);
-    T_OK(f->store->ops->checkpoint(f->store, "/checkpoint", NULL));
-    struct store_image *from = m->image_open(m, "/checkpoint");
-    const size_t n = m->image_size(from);
-    uint8_t *stream = arena_alloc(&f->arena, n);
-    assert_int_equal(m->image_read(from, stream, n, 0), n);
-    m->image_close(from);
-    T_OK(m->image_create(m, "/incoming", BYTES_NONE, &to));
-    T_OK(m->image_write(to, stream, n));
-    T_OK(m->image_finish(to));
-    close_store(f);
-    T_OK(m->replace(m, "/incoming", f->dir));
-    reopen(f);
-    assert_values(f, f->store);
-    store_maker_destroy(m);
-}
-
 /* --- copying ---------------------------------------------------------------------------------- */
 
 static void overwrite_first_page(struct fixture *f)

@@ -12,7 +12,6 @@
 #include "cluster/base/codec.h"
 #include "cluster/store/state/dir.h"
 #include "cluster/store/state/files.h"
-#include "cluster/store/state/image.h"
 #include "tests/unit/store/state/disk_store.h"
 
 /* --- kill -9 ---------------------------------------------------------------------------------- */
@@ -421,20 +420,6 @@ TEST(a_directory_is_not_absent_between_the_two_renames_of_a_replacement)
     assert_false(dir_is_absent(store_files_posix(), dir));
 }
 
-/* Its file was cut off by a repair of the file system, say. */
-TEST(an_interrupted_image_without_its_head_begins_anew)
-{
-    const char *dir = t_path(t_tmpdir(), "in");
-    struct arena a CLEANUP(arena_finish) = {0};
-    struct store_image *i;
-    struct bytes tag;
-    uint64_t off;
-    T_OK(image_create(dir, bytes_str("mine"), &i));
-    image_close(i);
-    t_write_file(t_path(dir, ".head"), "", 0);
-    T_ERR(ERR_NOT_FOUND, image_resume(dir, &a, &tag, &off, &i));
-}
-
 TEST(memory_stays_bounded_under_a_heavy_load)
 {
     /* 400 MB of values in blob files and 100,000 small keys: what is held is memtables and cache.
@@ -595,7 +580,6 @@ int main(int argc, char **argv)
         T(the_checksum_of_blobs_is_ours_and_the_same),
         T(a_replacement_interrupted_between_two_renames_is_healed),
         T(a_directory_is_not_absent_between_the_two_renames_of_a_replacement),
-        T(an_interrupted_image_without_its_head_begins_anew),
         T(memory_stays_bounded_under_a_heavy_load),
         T(a_store_that_grows_writes_its_blobs_once),
         T(what_is_deleted_gives_its_space_back_after_one_flush),
