@@ -85,7 +85,6 @@ struct succession {
     uint64_t again_at;   /* tick */
     uint64_t hold_until; /* tick up to which it waits for the successor to reach `goal`; 0: it does not */
     raft_index goal;
-    raft_term gave_way; /* in this term it last tried a node of an older release; 0: never */
 };
 
 struct group {
