@@ -230,7 +230,7 @@ void session_recovery_begin(struct volume *v, uint64_t session)
 
     pthread_mutex_lock(&r->lock);
     /* The files of an attempt stay suspended until its thread has ended. */
-    if (r->files->len > 0 || (r->enabled && client_level(v->client) >= LEVEL_8))
+    if (r->files->len > 0 || r->enabled)
         suspend_all(r, session);
     else
         drop_all(r, session);

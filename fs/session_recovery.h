@@ -2,7 +2,7 @@
 /*
  * session_recovery.h - what becomes of a volume's buffers and locks when its session ends.
  *
- * Without volume_options.recovers, or below LEVEL_8, they are lost at once. Otherwise the files that
+ * Without volume_options.recovers, they are lost at once. Otherwise the files that
  * have some are *suspended*: calls on them wait, while a thread does this under the next session:
  *
  *   1. It waits until no write of the old session can land, and the threads that sent some have

@@ -10,9 +10,7 @@
 
 static int errno_of(int err)
 {
-    if (err == -ERR_TOO_BIG)
-        return -EMLINK;
-    return err == -ERR_FORMAT ? -EOPNOTSUPP : -err_errno(err);
+    return err == -ERR_TOO_BIG ? -EMLINK : -err_errno(err);
 }
 
 /* --- the cached catalog ----------------------------------------------------------------------- */

@@ -120,7 +120,7 @@ void snapshot_pool_drop_removed(struct snapshot_pool *p, const struct snapshot_c
 int volume_at(struct volume *v, uint64_t number, struct volume **ret)
 {
     struct snapshot_pool *p = v->snapshots;
-    if (number == 0 || client_level(v->client) < LEVEL_6)
+    if (number == 0)
         return -ESTALE;
     pthread_mutex_lock(&p->lock);
     struct pooled_volume *e = g_hash_table_lookup(p->open, &number);

@@ -84,7 +84,7 @@ struct volume_attr {
     uint64_t size, blocks;
     uint64_t atime_ns, mtime_ns, ctime_ns, btime_ns;
     uint64_t data_version;
-    uint64_t emptied; /* the data version at which it was last cut to nothing, from LEVEL_2 on */
+    uint64_t emptied; /* the data version at which it was last cut to nothing */
     /* Regular files: since this data version there were only appends, so the file begins with
      * what it held then. Equal to data_version where nothing is known. */
     uint64_t appended_since;
@@ -331,14 +331,13 @@ NODISCARD int volume_setlk(struct volume *v, fs_ino ino, const struct volume_loc
 NODISCARD int volume_statfs(struct volume *v, struct statvfs *ret);
 
 /*
- * Snapshots (raftfs-snapshots(7)). `v` is the live volume. Below feature level 6 there are none.
+ * Snapshots (raftfs-snapshots(7)). `v` is the live volume.
  */
 #define FS_SNAPDIR ".snap" /* the directory of snapshots, unless a mount has another name for it */
 struct snapshot_info;      /* cluster/base/proto/snapshot.h */
 
 /* Flushes this volume's buffers and its write-back log, and takes a snapshot of the whole volume. kind: enum
- * snapshot_kind. -EEXIST; -EMLINK: too many; -EINVAL: a bad name; -EPERM; -EROFS; -ENOSPC; -EOPNOTSUPP: the
- * feature level is too low; -ETIMEDOUT. */
+ * snapshot_kind. -EEXIST; -EMLINK: too many; -EINVAL: a bad name; -EPERM; -EROFS; -ENOSPC; -ETIMEDOUT. */
 NODISCARD int volume_take_snapshot(struct volume *v, const char *name, unsigned kind,
                                    struct snapshot_info *ret);
 /* -ENOENT; -EPERM: a scheduled one needs the administrator's certificate; -EROFS. */

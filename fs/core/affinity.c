@@ -98,7 +98,7 @@ bool affinity_is_home(struct volume *v, struct content c)
 uint64_t affinity_place(struct volume *v, fs_ino content_id)
 {
     struct content c = content_default(content_id);
-    if (client_level(v->client) < LEVEL_6 || !prefers_group_of(v, ino_shard(content_id)))
+    if (!prefers_group_of(v, ino_shard(content_id)))
         return 0;
     struct rng rng;
     rng_seed(&rng, content_id);

@@ -16,7 +16,6 @@
 #include <fcntl.h>
 #include <pthread.h>
 #include <sys/stat.h>
-#include "cluster/base/level.h"
 #include "cluster/client/scanner.h"
 #include "fs/cache/cache.h"
 #include "fs/core/turn.h"
@@ -272,7 +271,7 @@ void affinity_note_fill(struct volume *v);
 unsigned affinity_shard(struct volume *v, fs_ino dir, unsigned hashed, uint64_t seed);
 /* Whether the first stripe lies in the group of the inode. */
 bool affinity_is_home(struct volume *v, struct content c);
-/* A place for which that holds. 0: that group is not preferred, or the cluster is below LEVEL_6. */
+/* A place for which that holds. 0: that group is not preferred. */
 uint64_t affinity_place(struct volume *v, fs_ino content_id);
 
 /* --- inode.c --- */
@@ -294,7 +293,7 @@ void txn_same_nlink(struct txn *t, const struct inode *n);
 void txn_same_data(struct txn *t, const struct inode *n); /* compares n's size and data version */
 /* For a transaction that does so, steps the version once and changes no byte below the size: records
  * that (inode_appends). Returns what n->entries is afterwards. */
-uint64_t txn_only_appends(struct volume *v, struct txn *t, const struct inode *n);
+uint64_t txn_only_appends(struct txn *t, const struct inode *n);
 /* A new inode and its tail, with the transaction's time for all its times. It is charged to its quota. */
 void txn_put_inode(struct txn *t, const struct inode *n);
 void txn_set_flags(struct txn *t, const struct inode *n);

@@ -100,10 +100,9 @@ static bool names_unknown_node(struct client *c, const struct msg_node_status_re
     return false;
 }
 
-/* An older node tells only what is free. */
 static int read_status(const struct msg_node_status_reply *s, struct disk_report *ret)
 {
-    uint64_t room = counters_get(s->counters, s->n_counters, "disk_room", s->disk_free);
+    uint64_t room = counters_get(s->counters, s->n_counters, "disk_room", 0);
     if (s->disk_free == 0 && counters_get(s->counters, s->n_counters, "disk_total", 0) == 0)
         return -ERR_NOT_FOUND; /* its disk does not tell */
     room = MIN(room, s->disk_free);

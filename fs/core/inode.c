@@ -3,7 +3,6 @@
 #include "fs/core/core.h"
 
 #include "cluster/base/clock.h"
-#include "cluster/base/level.h"
 
 static bool ino_possible(struct volume *v, fs_ino ino)
 {
@@ -112,9 +111,9 @@ void txn_same_nlink(struct txn *t, const struct inode *n)
     txn_bytes_at(t, KEY(key_inode(n->ino)), INODE_NLINK, bytes_of(p, 4));
 }
 
-uint64_t txn_only_appends(struct volume *v, struct txn *t, const struct inode *n)
+uint64_t txn_only_appends(struct txn *t, const struct inode *n)
 {
-    if (n->size == 0 || client_level(v->client) < LEVEL_6) /* no bytes, so nothing to prove */
+    if (n->size == 0) /* no bytes, so nothing to prove */
         return n->entries;
     txn_set64(t, KEY(key_inode(n->ino)), INODE_ENTRIES, inode_next_append(n));
     return inode_next_append(n);

@@ -5,7 +5,6 @@
 #include "fs/core/turn.h"
 
 #include "cluster/base/clock.h"
-#include "cluster/base/level.h"
 #include "cluster/base/log.h"
 #include "cluster/base/progress.h"
 
@@ -21,8 +20,6 @@ int route_start(struct volume *v)
     int rc = volume_take_inos(v, FIRST_RANGE_MOUNTS, &o.inos);
     if (rc)
         return rc;
-    if (client_level(v->client) < LEVEL_6)
-        log_event(LOG_WARN, "-o writeback has no effect until the cluster reaches feature level 6");
     rc = writeback_create(&o, &v->core->writeback);
     if (rc == 0)
         writeback_attach(v->core->writeback, v->saved);

@@ -420,8 +420,7 @@ bool volume_space_expected(struct volume *v, uint64_t began_ns)
 
 static bool asks_for_outcome(const struct volume *v, const struct txn *t)
 {
-    return t->m.n_writes && v->recovers && !patience_ms() && !thread_is_background &&
-           client_level(v->client) >= LEVEL_9;
+    return t->m.n_writes && v->recovers && !patience_ms() && !thread_is_background;
 }
 
 /* *missed: it was in flight when its session timed out, and has changed nothing. */

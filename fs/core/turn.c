@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "fs/core/turn.h"
 
-#include "cluster/base/level.h"
 #include "fs/core/core.h"
 
 #define ROW_KEY 11 /* shard, tag and inode number */
@@ -18,7 +17,7 @@ void turn_ask(struct volume *v, struct txn *t, enum turn_kind kind)
     ASSERT(t->m.n_writes == 0 && t->m.n_reads > 0 && t->m.reads[0].key.n == ROW_KEY);
     turn_give_up();
     const uint64_t session = v->read_only ? 0 : client_session(v->client);
-    if (!session || client_level(v->client) < LEVEL_9)
+    if (!session)
         return;
     held.client = v->client;
     held.turn = t->turn = (struct txn_turn){

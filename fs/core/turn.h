@@ -25,7 +25,7 @@ enum turn_kind {
 };
 
 /* t has no writes, and its first read gets a lock row or an inode. Its next volume_run, which must follow
- * at once, asks for the turn of that row. Does nothing below LEVEL_9, or without a session. */
+ * at once, asks for the turn of that row. Does nothing without a session. */
 void turn_ask(struct volume *v, struct txn *t, enum turn_kind kind);
 /* Costs nothing if the thread has no turn. */
 void turn_give_up(void);

@@ -32,7 +32,7 @@ static int append_once(struct vnode *vn, struct inode *n, const struct buffer *b
     txn_set_size(&t, n, end);
     txn_max64(&t, key, INODE_HI, end);
     txn_add64(&t, key, INODE_DATA_VERSION, 1);
-    uint64_t appends = txn_only_appends(v, &t, n);
+    uint64_t appends = txn_only_appends(&t, n);
     block_count_write(&y, &t, n->ino);
     txn_touch(&t, key);
     int rc = volume_run(v, &t);
@@ -80,7 +80,7 @@ static bool is_contended(struct vnode *vn)
     pthread_mutex_lock(&vn->lock);
     const bool contended = was_shared_within(vn, CONTENDED_NS);
     pthread_mutex_unlock(&vn->lock);
-    return contended && client_level(vn->v->client) >= LEVEL_9;
+    return contended;
 }
 
 int append_claimed(struct vnode *vn, const struct buffer *b)

@@ -26,17 +26,12 @@ bool inode_has_holes(const struct inode *n)
     return n->counted && n->counted - 1 < blocks_of(n->size);
 }
 
-bool inode_counts(struct volume *v, const struct inode *n)
-{
-    return n->counted || client_level(v->client) >= LEVEL_2;
-}
-
 void block_count_begin(struct block_count *y, struct volume *v, const struct inode *n)
 {
     *y = (struct block_count){.v = v, .last = UINT64_MAX, .from_zero = !n->counted && n->size == 0};
     y->end = y->from_zero ? 0 : blocks_of(n->size);
     y->holes = inode_has_holes(n);
-    y->on = y->from_zero ? inode_counts(v, n) : n->counted > 0;
+    y->on = y->from_zero || n->counted > 0;
 }
 
 void block_count_put(struct block_count *y, struct txn *t, struct content c, const struct extent *e)
@@ -90,10 +85,10 @@ void block_count_end(struct block_count *y, const struct txn *t, unsigned first,
     (void)!volume_run(y->v, &add); /* or the next count finds them */
 }
 
-uint64_t block_count_after_truncate(struct volume *v, const struct inode *n, uint64_t size)
+uint64_t block_count_after_truncate(const struct inode *n, uint64_t size)
 {
     if (size == 0 || (n->size == 0 && !n->counted))
-        return inode_counts(v, n);
+        return 1;
     if (size >= n->size)
         return n->counted;
     return n->counted && !inode_has_holes(n) ? 1 + blocks_of(size) : 0;
@@ -138,7 +133,7 @@ void block_recount(struct vnode *vn, struct inode *n, uint64_t version_before)
 {
     uint64_t blocks;
     struct txn t CLEANUP(txn_finish) = {0};
-    if (client_level(vn->v->client) < LEVEL_2 || !is_due(n, version_before))
+    if (!is_due(n, version_before))
         return;
     struct patience before = patience_begin(COUNT_MS);
     int rc = count_blocks(vn->v, n, &blocks);

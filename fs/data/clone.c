@@ -68,7 +68,7 @@ static bool is_promising(struct clone *c, uint64_t n)
         !peek(c->to, &c->target))
         return false;
     c->end = end_of(c->source.size, c->off, n);
-    return client_level(c->to->v->client) >= LEVEL_6 && is_possible(c);
+    return is_possible(c);
 }
 
 /* A clone discards the contents that O_TRUNC has saved (rollback.h). So it must not be followed by writes
@@ -208,7 +208,7 @@ static int clone_beyond_end(struct clone *c)
         if (n->counted)
             txn_add64(&t, key, INODE_COUNTED, (int64_t)c->blocks);
         txn_add64(&t, key, INODE_DATA_VERSION, 1);
-        (void)txn_only_appends(c->to->v, &t, n);
+        (void)txn_only_appends(&t, n);
         txn_touch(&t, key);
         rc = commit(c, &t);
     }

@@ -27,8 +27,8 @@ struct vnode {
     struct volume *v;
     fs_ino ino;
     bool unnamed; /* made without a name, so it may get its first link; set before others see it */
-    /* It is `unnamed`, and no link was sent, so no other mount can have taken its locks. Not saved, because an
-     * older program would not clear it. */
+    /* It is `unnamed`, and no link was sent, so no other mount can have taken its locks. Not saved, because
+     * 0.7.0 would not clear it. */
     _Atomic bool never_linked;
     unsigned refs, opens;   /* volume.lock */
     _Atomic bool is_marked; /* by vnode_mark_dirty, since a flush last took the buffer */

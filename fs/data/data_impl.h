@@ -117,7 +117,7 @@ void vnode_trim_hold(struct vnode *vn); /* with vnode.lock held, when buffers ha
 
 /* --- setattr.c --- */
 /* Appends "truncated to 0" to a transaction that compares n's data version and increments it. */
-void txn_emptied(struct volume *v, struct txn *t, const struct inode *n);
+void txn_emptied(struct txn *t, const struct inode *n);
 /* Appends the change, except for the size, and a compare of n's head. */
 void txn_setattr(struct txn *t, const struct inode *n, const struct setattr *s,
                  uint64_t size /* of n after t */);
@@ -182,8 +182,7 @@ void block_count_write(const struct block_count *y, struct txn *t, fs_ino ino);
 /* After that has run: corrects the sum by its reads, and updates n->counted; 0 means unknown. */
 void block_count_end(struct block_count *y, const struct txn *t, unsigned first, struct inode *n);
 /* inode.counted after a change of the size. */
-uint64_t block_count_after_truncate(struct volume *v, const struct inode *n, uint64_t size);
-bool inode_counts(struct volume *v, const struct inode *n); /* it has a count, or may get one */
+uint64_t block_count_after_truncate(const struct inode *n, uint64_t size);
 /* Counts the blocks again if that is due. version_before: the data version before the last change. */
 void block_recount(struct vnode *vn, struct inode *n, uint64_t version_before);
 
@@ -238,10 +237,8 @@ bool flushers_crowded(const struct volume *v); /* memory is short: all dirty fil
 NODISCARD int clean_tail(struct volume *v, struct inode *n, uint64_t end,
                          const struct buffer *except);
 /* Whether what this mount did to the blocks below `end` while the file was `then` still stands, so that only the
- * transaction that shows it need be repeated. all_mounts_stamp must have held before the work began. False if
- * *then is zeroed. */
+ * transaction that shows it need be repeated. False if *then is zeroed. */
 bool is_undisturbed(const struct inode *then, const struct inode *now, uint64_t end);
-bool all_mounts_stamp(struct volume *v);
 /* clean_tail for each try of one change, unless that of an earlier try still stands. Otherwise its scans would end
  * every turn. *cleaned is its memory, zeroed at first. */
 NODISCARD int clean_tail_once(struct volume *v, struct inode *n, uint64_t end,

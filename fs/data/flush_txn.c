@@ -68,7 +68,7 @@ int raise_hi(struct vnode *vn, struct inode *n, uint64_t end)
     (void)txn_store_place(&t, n);
     txn_max64(&t, KEY(key_inode(n->ino)), INODE_HI, hi);
     txn_add64(&t, KEY(key_inode(n->ino)), INODE_DATA_VERSION, 1);
-    uint64_t appends = txn_only_appends(vn->v, &t, n);
+    uint64_t appends = txn_only_appends(&t, n);
     int rc = volume_run(vn->v, &t);
     if (rc == 0) {
         n->hi = hi;
@@ -165,7 +165,7 @@ static int finish_flush(struct vnode *vn, struct inode *n, const struct buffer *
         txn_max64(&t, key, INODE_HI, hi_step(reach));
     txn_add64(&t, key, INODE_DATA_VERSION, 1);
     bool appended = raise && buffer_at(b, 0)->off >= n->size;
-    uint64_t appends = appended ? txn_only_appends(vn->v, &t, n) : 0;
+    uint64_t appends = appended ? txn_only_appends(&t, n) : 0;
     block_count_write(y, &t, n->ino);
     txn_touch(&t, key);
     if (vn->along) /* after the touch: its times count */
@@ -277,7 +277,6 @@ static int write_blocks(struct vnode *vn, struct inode *n, struct attempt *a)
  * mount's change lies between the first block and the state that is left in *n. */
 static int prepare(struct vnode *vn, struct inode *n, struct attempt *a)
 {
-    const bool stamped = all_mounts_stamp(vn->v);
     const uint64_t end = buffer_end(&vn->flushing);
     a->began_ns = clock_mono_ns();
     int rc = clean_tail_once(vn->v, n, end, &vn->flushing, &a->cleaned);
@@ -287,7 +286,7 @@ static int prepare(struct vnode *vn, struct inode *n, struct attempt *a)
         if (rc == 0)
             rc = write_blocks(vn, n, a);
     }
-    a->basis = rc == 0 && stamped ? *n : (struct inode){0};
+    a->basis = rc == 0 ? *n : (struct inode){0};
     return rc;
 }
 

@@ -41,7 +41,6 @@ static int64_t overlay(struct vnode *vn, const struct view *view, uint8_t *p, si
     return valid ? (int64_t)n : -EAGAIN;
 }
 
-/* An older mount's truncation to a size above 0 may leave no trace once the file has grown back. */
 static bool shows_truncation(const struct inode *before, const struct inode *after)
 {
     return after->data_version > before->data_version &&

@@ -165,9 +165,7 @@ int rollback_prepare(struct vnode *vn, const struct inode *n, struct txn *t,
 {
     struct volume *v = vn->v;
     struct rollback r = peek(vn);
-    /* Below level 4 other mounts look for a file's blocks under its inode number. */
-    if (n->size == 0 || (r.saved.holder && r.version == n->data_version) ||
-        client_level(v->client) < LEVEL_4) {
+    if (n->size == 0 || (r.saved.holder && r.version == n->data_version)) {
         *ret = (struct saved_contents){0};
         return 0;
     }
@@ -285,7 +283,7 @@ static int exchange_back(struct vnode *vn, const struct inode *holder, struct in
     txn_same_data(&t, n);
     txn_same_data(&t, holder);
     txn_exchange_contents(&t, n, holder);
-    txn_emptied(vn->v, &t, n); /* or a job would treat it as a log that has grown */
+    txn_emptied(&t, n);  /* or a job would treat it as a log that has grown */
     volume_freed(vn->v);       /* this transaction frees space, so it may wait for some */
     int rc = volume_run(vn->v, &t);
     if (rc)

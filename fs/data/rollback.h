@@ -78,8 +78,8 @@ bool rollback_has_room(struct vnode *vn, uint64_t end, uint64_t left);
 
 /* --- truncation; slot --- */
 /* Appends the exchange to t, which truncates the file n to 0 and compares and increments its data
- * version. ret->holder is NULL if there is nothing to save, older contents are saved already, or the
- * feature level is too low; then the caller deletes the blocks. */
+ * version. ret->holder is NULL if there is nothing to save, or older contents are saved already;
+ * then the caller deletes the blocks. */
 NODISCARD int rollback_prepare(struct vnode *vn, const struct inode *n, struct txn *t,
                                struct saved_contents *ret);
 /* After t has run with the result rc. Takes over the reference in s. */

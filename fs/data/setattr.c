@@ -56,10 +56,9 @@ static void plan_head(struct inode *n, const struct setattr *s)
     }
 }
 
-void txn_emptied(struct volume *v, struct txn *t, const struct inode *n)
+void txn_emptied(struct txn *t, const struct inode *n)
 {
-    if (inode_counts(v, n))
-        txn_set64(t, KEY(key_inode(n->ino)), INODE_EMPTIED, n->data_version + 1);
+    txn_set64(t, KEY(key_inode(n->ino)), INODE_EMPTIED, n->data_version + 1);
 }
 
 static void write_time(struct txn *t, struct bytes key, uint64_t off, unsigned which, unsigned set,
@@ -129,18 +128,18 @@ void inode_take_setattr(struct inode *n, const struct setattr *s, uint64_t time)
     n->ctime = s->which & VOLUME_CTIME ? s->a->ctime_ns : time;
 }
 
-static void write_size(struct volume *v, struct txn *t, const struct inode *old, uint64_t size)
+static void write_size(struct txn *t, const struct inode *old, uint64_t size)
 {
     struct bytes key = KEY(key_inode(old->ino));
-    uint64_t counted = block_count_after_truncate(v, old, size);
+    uint64_t counted = block_count_after_truncate(old, size);
     txn_same_data(t, old);
     txn_set_size(t, old, size);
     if (counted != old->counted)
         txn_set64(t, key, INODE_COUNTED, counted);
     txn_add64(t, key, INODE_DATA_VERSION, 1);
     if (size == 0)
-        txn_emptied(v, t, old);
-    if (size < old->size) /* at every level, as in truncate.c */
+        txn_emptied(t, old);
+    if (size < old->size)
         txn_set32(t, key, INODE_SHRUNK, (uint32_t)(old->data_version + 1));
 }
 
@@ -188,11 +187,11 @@ static int setattr_once(struct vnode *vn, struct inode *n, const struct setattr 
 {
     struct volume *v = vn->v;
     bool resize = s->which & VOLUME_SIZE;
-    uint64_t size = s->a->size, counted = resize ? block_count_after_truncate(v, n, size) : 0;
+    uint64_t size = s->a->size, counted = resize ? block_count_after_truncate(n, size) : 0;
     struct saved_contents saved = {0};
     struct txn t CLEANUP(txn_finish) = {0};
     if (resize)
-        write_size(v, &t, n, size);
+        write_size(&t, n, size);
     int rc = s->rewriter ? rollback_prepare(vn, n, &t, &saved) : 0;
     if (rc)
         return rc;

@@ -60,8 +60,7 @@ static int keep_garbage(struct volume *v, const struct inode *n, uint64_t end, u
     return 0;
 }
 
-/* Returns inode.shrunk after t. Stamps are written at every level: it may have jumped to LEVEL_9, from which other
- * mounts rely on them, before this one hears of that. */
+/* Returns inode.shrunk after t. */
 static uint32_t txn_stamp(struct txn *t, const struct inode *n)
 {
     const uint32_t stamps = (uint32_t)(n->data_version + 1) << 16 | (uint16_t)n->shrunk;
@@ -75,8 +74,7 @@ static uint32_t txn_stamp(struct txn *t, const struct inode *n)
  * thread's timeout, or it could later take this step for another mount's change. */
 static int run_step(struct volume *v, struct txn *t, struct inode *n)
 {
-    const bool waits = v->recovers && client_level(v->client) >= LEVEL_9;
-    const unsigned patience = volume_thread_patience(waits ? 0 : volume_timeout_ms());
+    const unsigned patience = volume_thread_patience(v->recovers ? 0 : volume_timeout_ms());
     const uint32_t stamps = txn_stamp(t, n);
     txn_add64(t, KEY(key_inode(n->ino)), INODE_DATA_VERSION, 1);
     int rc = volume_run(v, t);
@@ -223,11 +221,6 @@ int clean_tail(struct volume *v, struct inode *n, uint64_t end, const struct buf
     return rc ? rc : unseen;
 }
 
-bool all_mounts_stamp(struct volume *v)
-{
-    return client_level(v->client) >= LEVEL_9;
-}
-
 /* Blocks below the size go only if the file shrinks. Beyond it they go by a cleaning, or an append or clone lands on
  * them, which changes the size. And a mount that has raised `hi` may have left garbage in a gap. */
 bool is_undisturbed(const struct inode *then, const struct inode *now, uint64_t end)
@@ -246,9 +239,8 @@ int clean_tail_once(struct volume *v, struct inode *n, uint64_t end, const struc
 {
     if (is_undisturbed(cleaned, n, end))
         return 0;
-    const bool stamped = all_mounts_stamp(v);
     const int rc = clean_tail(v, n, end, except);
-    *cleaned = rc == 0 && stamped ? *n : (struct inode){0};
+    *cleaned = rc == 0 ? *n : (struct inode){0};
     return rc;
 }
 

@@ -475,7 +475,7 @@ static int set_lock(struct vnode *vn, const struct range *want, bool unlock, boo
                                .want = want,
                                .unlock = unlock,
                                .wait = wait,
-                               .may_list = wait && client_level(v->client) >= LEVEL_9,
+                               .may_list = wait,
                                .ticket = ticket,
                                .next = in_turn ? ROW_IN_TURN : ROW_READ,
                                .row.list = g_array_new(FALSE, FALSE, sizeof(struct range))};

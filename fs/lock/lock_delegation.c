@@ -198,8 +198,7 @@ bool lock_delegation_pays(struct vnode *vn, const struct locks *l, uint64_t sess
     locks_of(vn)->alone = alone ? MIN(locks_of(vn)->alone + 1, ALONE) : MIN(locks_of(vn)->alone, 0);
     bool pays = locks_of(vn)->alone == ALONE;
     pthread_mutex_unlock(&vn->lock);
-    return pays && client_level(vn->v->client) >= LEVEL_4 &&
-           cache_is_promised(vn->v->cache, clock_boot_ns());
+    return pays && cache_is_promised(vn->v->cache, clock_boot_ns());
 }
 
 /* Registers the delegation before the row is written, so that a thread that reads the row finds it

@@ -6,7 +6,7 @@
  * Value: records of LOCK_RECORD bytes: le64 session, le64 owner, le64 start, le64 end (inclusive),
  * le32 pid, u8 type (F_RDLCK 0, F_WRLCK 1 as stored numbers), u8 flock, 2 bytes 0.
  *
- * From LEVEL_4 on one record may say that the locks are delegated: its session gives them all out and
+ * One record may say that the locks are delegated: its session gives them all out and
  * keeps the list itself. Its type is 2; in place of flock it says whether another session has asked
  * for the list. Against other sessions it stands as a lock of everything.
  */

@@ -6,7 +6,7 @@
  * passes all waiters. A record grants nothing: a due waiter takes its lock itself, and removing a record never changes
  * a lock.
  *
- * From LEVEL_9 on the records follow the locks (range.h), oldest first, with the same size: le64 session, le64 owner,
+ * The records follow the locks (range.h), oldest first, with the same size: le64 session, le64 owner,
  * le64 start, le64 end, le32 ticket, u8 type (3: read, 4: write), u8 flock, u8 due, u8 0.
  */
 #pragma once

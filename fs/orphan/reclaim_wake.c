@@ -3,7 +3,7 @@
  * A thread that wakes the keeper when another mount asks which inodes are in use here (reclaim.c).
  * That mount writes its question and a key that this thread watches. The keeper would find the
  * question by polling, but seconds later, and the space of unlinked files is not freed until all
- * mounts have answered. Mounts of the first release do not write that key.
+ * mounts have answered.
  */
 #include "fs/orphan/reclaim.h"
 

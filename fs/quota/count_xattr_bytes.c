@@ -19,16 +19,11 @@ static uint64_t size_of(struct bytes key, struct bytes value)
     return own || bytes_eq(name, bytes_str(FS_CAPABILITY)) ? 0 : name.n + value.n;
 }
 
-bool xattrs_are_uncounted(struct volume *v, const struct inode *n)
-{
-    return n->xattrs == 0 && client_level(v->client) >= LEVEL_7;
-}
-
-void txn_xattrs_counted(struct volume *v, struct txn *t, const struct inode *n)
+void txn_xattrs_counted(struct txn *t, const struct inode *n)
 {
     struct key lo, hi;
     range_xattrs(n->ino, &lo, &hi);
-    if (xattrs_are_uncounted(v, n))
+    if (n->xattrs == 0)
         txn_empty_range(t, key_view(&lo), key_view(&hi));
 }
 
@@ -74,7 +69,7 @@ static int count_once(struct volume *v, fs_ino ino, uint32_t *ret)
 
 int xattrs_count(struct volume *v, struct inode *n)
 {
-    for (unsigned tries = 0; xattrs_are_uncounted(v, n); tries++) {
+    for (unsigned tries = 0; n->xattrs == 0; tries++) {
         int rc = count_once(v, n->ino, &n->xattrs);
         if (rc <= 0)
             return rc == -ESTALE ? 0 : rc;
@@ -111,7 +106,7 @@ int quota_charge_xattr(struct volume *v, struct txn *t, const struct inode *was,
     struct inode n = *was;
     struct quota_hold hold = {0};
     uint64_t old = 0;
-    if (n.xattrs == 0 && !(n.quota && c->value && xattrs_are_uncounted(v, &n))) {
+    if (n.xattrs == 0 && !(n.quota && c->value)) {
         txn_same_quota(t, &n);
         txn_same_xattrs(t, &n);
         *ret = hold;
@@ -132,7 +127,7 @@ int quota_charge_xattr(struct volume *v, struct txn *t, const struct inode *was,
         rc = quota_reserve(v, n.quota, n.uid, (struct quota_usage){.bytes = after - before}, &hold);
     if (rc)
         return rc;
-    txn_xattrs_counted(v, t, &n);
+    txn_xattrs_counted(t, &n);
     (void)txn_set_xattr_bytes(t, &n, MIN(after, INODE_XATTR_BYTES_MAX));
     *ret = hold;
     return 0;

@@ -99,7 +99,7 @@ static int txn_begin_quota(struct volume *v, struct txn *t, struct inode *dir,
     int rc = xattrs_count(v, dir);
     if (rc)
         return rc;
-    txn_xattrs_counted(v, t, dir);
+    txn_xattrs_counted(t, dir);
     range_dentries(dir->ino, 0, &lo, &hi);
     if (empty)
         txn_empty_range(t, key_view(&lo), key_view(&hi));
@@ -186,8 +186,6 @@ int quota_setxattr(struct volume *v, fs_ino ino, const char *name, const struct 
     struct limit_change c = {.which = limit_of(name), .removes = !value, .flags = flags};
     if (!capable_on_mount(who, CAP_SYS_ADMIN))
         return -EPERM;
-    if (client_level(v->client) < (is_of_users(c.which) ? LEVEL_7 : LEVEL_6))
-        return -EOPNOTSUPP; /* older mounts would not count */
     int rc = parse_change(name, value, &c);
     for (unsigned tries = 0; rc == 0; tries++) {
         struct inode dir;

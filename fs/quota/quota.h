@@ -61,7 +61,7 @@ bool quota_is_xattr(const char *name);
 /* As volume_getxattr. */
 NODISCARD int64_t quota_getxattr(struct volume *v, fs_ino ino, const char *name, void *value,
                                  size_t n);
-/* As volume_setxattr; value NULL removes it. -EPERM, -ENOTDIR, -EINVAL, -ERANGE, -EOPNOTSUPP. */
+/* As volume_setxattr; value NULL removes it. -EPERM, -ENOTDIR, -EINVAL, -ERANGE. */
 NODISCARD int quota_setxattr(struct volume *v, fs_ino ino, const char *name,
                              const struct bytes *value, int flags, const struct volume_caller *who);
 /* For the transaction that deletes a directory: ends the quota that was set on it, if any. */

@@ -68,12 +68,10 @@ void txn_mark_dir(struct txn *t, const struct inode *dir, uint32_t quota, uint8_
 void walker_run(struct volume *v); /* the walker's work */
 
 /* --- count_xattr_bytes.c --- */
-bool xattrs_are_uncounted(struct volume *v,
-                          const struct inode *n); /* if it has any; and they may be */
 /* Counts n's extended attributes, if it has uncounted ones, and updates n->xattrs. No limit refuses that. */
 NODISCARD int xattrs_count(struct volume *v, struct inode *n);
 /* For a transaction that gives n to a quota: compares that it has no uncounted ones. */
-void txn_xattrs_counted(struct volume *v, struct txn *t, const struct inode *n);
+void txn_xattrs_counted(struct txn *t, const struct inode *n);
 
 /* --- walk.c --- */
 /* Gives all inodes below `top` its quota number, except for the trees that have a quota of their own.

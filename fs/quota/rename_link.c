@@ -87,6 +87,6 @@ void txn_cross(struct volume *v, struct txn *t, const struct inode *n, const str
     }
     txn_same_nlink(t, n);
     if (c->quota)
-        txn_xattrs_counted(v, t, n);
+        txn_xattrs_counted(t, n);
     txn_move_quota(t, n, c->quota);
 }

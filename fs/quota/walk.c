@@ -48,7 +48,7 @@ static bool add_entry(const struct walk *w, struct txn *t, const struct entry *e
         return S_ISDIR(n->mode) && (w->everything || (n->flags & INODE_QUOTA_PENDING));
     txn_bytes_at(t, e->key, 0, e->value);
     if (quota)
-        txn_xattrs_counted(w->v, t, n);
+        txn_xattrs_counted(t, n);
     if (S_ISDIR(n->mode))
         txn_mark_dir(t, n, quota, INODE_QUOTA_PENDING);
     else

@@ -7,7 +7,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "cluster/base/clock.h"
-#include "cluster/base/level.h"
 
 #define LOST_FOUND "lost+found"
 
@@ -307,8 +306,7 @@ static bool move_to_default_place(struct salvage *s, struct bytes key, fs_ino co
     const struct key home = schema_block_key(content_default(content_id), block, s->rows.shards);
     if (bytes_eq(key, key_view(&home)))
         return true;
-    if (block < BLOCKS_WITH_INODE || block >= BLOCKS_MAX ||
-        client_level(s->rows.o->client) < LEVEL_6)
+    if (block < BLOCKS_WITH_INODE || block >= BLOCKS_MAX)
         return false;
     const struct bytes value = rows_get(&s->rows, key, &a);
     if (value.n == 0 || value.n > FS_BLOCK)

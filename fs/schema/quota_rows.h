@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * quota_rows.h - the keys and values of directory quotas, from LEVEL_6 on. Pure. schema.h includes it.
+ * quota_rows.h - the keys and values of directory quotas. Pure. schema.h includes it.
  *
  *   key                    value
  *   shard 'Q' quota32      le64 bytes, le64 files: of this shard's inodes with that number; absent: none
- *   shard 'Q' quota24 uid32  LEVEL_7: the same of one owner's inodes, if the quota counts users
+ *   shard 'Q' quota24 uid32  the same of one owner's inodes, if the quota counts users
  *   0     'V' 'Q' quota32  le64 directory, le64 limit of bytes, le64 limit of files, u8 which, u8 state;
  *                          if it counts users, also le64 bytes and le64 files for each user
  *   0     'V' 'c'          present while trees are to be walked; le64: the session that does it, or 0

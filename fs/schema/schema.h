@@ -13,7 +13,7 @@
  *                                                  is zeros; absent: a hole
  *   shard 'X' ino64 name                           extended attribute
  *   shard 'L' ino64                                locks and waiters (lock_row.h)
- *   shard 'L' ino64 ticket32                       LEVEL_9: wakes a waiter; empty, or a copy of that row
+ *   shard 'L' ino64 ticket32                       wakes a waiter; empty, or a copy of that row
  *   shard 'O' ino64                                empty: unlinked, waiting for reclaim
  *   shard 'Q' quota32                              usage of a quota in this shard (quota_rows.h)
  *   0     'V' 'Q' quota32, 'V' 'c', 'V' 'u'        quotas, and work on them (quota_rows.h)
@@ -73,13 +73,13 @@ static inline unsigned ino_shard(fs_ino ino)
 enum inode_offset {
     INODE_FORMAT = 0,      /* u8, FS_FORMAT */
     INODE_TYPE = 1,        /* u8, mode >> 12; never changes */
-    INODE_FLAGS = 2,       /* u8, INODE_CAPABILITY (from LEVEL_2 on) */
-    INODE_DEFAULT_ACL = 3, /* u8, LEVEL_6: how many entries a directory's default ACL has */
+    INODE_FLAGS = 2,       /* u8, INODE_CAPABILITY */
+    INODE_DEFAULT_ACL = 3, /* u8: how many entries a directory's default ACL has */
     INODE_MODE = 4,        /* u32, permission bits (07777) */
     INODE_UID = 8,         /* u32 */
     INODE_GID = 12,        /* u32 */
     INODE_NLINK = 16,      /* u32 */
-    INODE_XATTRS = 20,     /* u32, LEVEL_7: 1 + the bytes of extended attributes; 0: not counted */
+    INODE_XATTRS = 20,     /* u32: 1 + the bytes of extended attributes; 0: not counted */
     INODE_BYTES = 24,      /* u64, the file's size */
     INODE_DATA_VERSION = 32, /* u64, one step per change of the data */
     INODE_HI = 40,           /* u64: no block at or beyond it was ever written; only grows */
@@ -90,21 +90,21 @@ enum inode_offset {
     INODE_RDEV = 80,        /* u32 */
     INODE_SHRUNK = 80,      /* u32, files: two stamps, see inode_may_have_shrunk */
     INODE_CLEANED = 82,     /* u16: the upper one */
-    INODE_QUOTA = 84,       /* u32, LEVEL_6: the quota for which it counts; 0: none */
+    INODE_QUOTA = 84,       /* u32: the quota for which it counts; 0: none */
     INODE_PARENT = 88,      /* u64, directories */
-    INODE_PLACE = 88,       /* u64, LEVEL_6, regular files: see struct content; 0: the content id */
+    INODE_PLACE = 88,       /* u64, regular files: see struct content; 0: the content id */
     INODE_ENTRIES = 96,     /* u64, directories: number of dentries; files: see inode_appends */
-    INODE_COUNTED = 104,    /* u64, LEVEL_2: 1 + how many blocks the file has; 0: not counted */
-    INODE_EMPTIED = 112,    /* u64, LEVEL_2: the data version at which it was last cut to nothing */
-    INODE_CONTENT_ID = 120, /* u64, LEVEL_4: the number under which its blocks lie; 0: its own */
+    INODE_COUNTED = 104,    /* u64: 1 + how many blocks the file has; 0: not counted */
+    INODE_EMPTIED = 112,    /* u64: the data version at which it was last cut to nothing */
+    INODE_CONTENT_ID = 120, /* u64: the number under which its blocks lie; 0: its own */
     INODE_SIZE = 128,
 };
 #define INODE_HEAD 16
 
 #define INODE_CAPABILITY 1 /* it has the attribute security.capability */
-#define INODE_HAS_ACL    2 /* LEVEL_6: it has an access ACL */
+#define INODE_HAS_ACL    2 /* it has an access ACL */
 
-/* Flags of directories, from LEVEL_6 on (fs/quota/README.md). */
+/* Flags of directories (fs/quota/README.md). */
 #define INODE_QUOTA_ROOT    0x80 /* its quota was set on it, not inherited */
 #define INODE_QUOTA_PENDING 0x40 /* inodes below it may still count for another quota */
 
@@ -154,7 +154,7 @@ static inline struct content inode_content(const struct inode *n)
     return (struct content){inode_content_id(n), n->place ? n->place : inode_content_id(n)};
 }
 
-/* From LEVEL_6 on, the field `entries` of a regular file proves that it has only grown. Its upper 40
+/* The field `entries` of a regular file proves that it has only grown. Its upper 40
  * bits repeat a data version, and the lower 24 count the steps up to that version which left all
  * existing bytes alone. Any other step makes the field void by not updating it, so the proof also
  * holds against writers that do not know it. Returns that number of steps. */
@@ -165,8 +165,8 @@ uint64_t inode_next_append(const struct inode *n);
 /* Two stamps share the field `shrunk` of a regular file. A truncation to a smaller size writes its data version to all
  * of it. A removal of blocks beyond the size writes its own to the upper half. So each half tells, modulo 2^16, when
  * that last happened. These return whether it can have been after the data version `since`. They may err towards
- * true, more often the more versions have passed. Stamps are written at every level, since no release misreads them;
- * but only from LEVEL_9 on do all mounts write them. */
+ * true, more often the more versions have passed. A change by a release before 0.6.0 may have left no stamp,
+ * so `since` must be a version that this mount has seen. */
 bool inode_may_have_shrunk(const struct inode *n, uint64_t since);
 bool inode_may_be_cleaned(const struct inode *n, uint64_t since);
 

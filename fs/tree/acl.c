@@ -105,8 +105,6 @@ int acl_xattr_set(struct volume *v, fs_ino ino, enum acl_kind kind, struct bytes
                   const struct volume_caller *who)
 {
     struct acl acl;
-    if (client_level(v->client) < LEVEL_6)
-        return -EOPNOTSUPP; /* an older mount would not enforce it */
     int rc = v->read_only ? -EROFS : acl_from_xattr(value, &acl);
     if (rc)
         return rc;

@@ -65,8 +65,6 @@ static int change_capability(struct volume *v, struct txn *t, struct inode *n,
 
 static int set_capability(struct volume *v, fs_ino ino, const struct bytes *value, int flags)
 {
-    if (client_level(v->client) < LEVEL_2)
-        return -EOPNOTSUPP; /* an older mount would not clear it */
     struct vnode *vn CLEANUP(vnode_put) = vnode_get(v, ino);
     int flushed = vnode_flush(vn, FLUSH_BARRIER); /* what was written before does not clear it */
     if (flushed < 0)

@@ -5,7 +5,6 @@
  */
 #include "fs/writeback/writeback_impl.h"
 
-#include "cluster/base/level.h"
 #include "cluster/base/proto/delegation.h"
 
 /* What the mount holds and waits for, at one moment. */
@@ -68,7 +67,7 @@ static void send_reports(struct writeback *wb, struct standstill *s)
 {
     struct report reports[GROUPS_MAX + 1] = {0};
     uint64_t session = client_session(wb->o.client);
-    if (session == 0 || client_level(wb->o.client) < LEVEL_7)
+    if (session == 0)
         return;
     for (unsigned shard = 0; shard < wb->o.shards; shard++) {
         struct msg_held_up *m = &reports[client_group(wb->o.client, (uint16_t)shard)].m;

@@ -2,7 +2,6 @@
 /* Decides whether a transaction is answered here, logged or sent, and gets what logging it needs. */
 #include "fs/writeback/writeback_impl.h"
 
-#include "cluster/base/level.h"
 
 #define ROUNDS_MAX    6 /* of taking, and of fetching: then a change is sent directly */
 #define CONFLICT_NS   MILLISECONDS(200)
@@ -141,8 +140,8 @@ static int await_leases(struct writeback *wb, const struct writeback_caller *cal
 
 static bool may_delegate(struct writeback *wb, const struct writeback_caller *caller)
 {
-    return client_level(wb->o.client) >= LEVEL_6 && !wb->log.lost && !caller->background &&
-           !caller->pipelined && client_session(wb->o.client) == caller->session;
+    return !wb->log.lost && !caller->background && !caller->pipelined &&
+           client_session(wb->o.client) == caller->session;
 }
 
 int route_acquire(struct writeback *wb, const struct writeback_caller *caller,

@@ -116,7 +116,7 @@ enum direct_reason {
     DIRECT_JOBS,    /* /jobs and all below it */
     DIRECT_SHARED,  /* another mount has used the inode lately */
     DIRECT_SPARSE,  /* changes are too rare to be worth a delegation */
-    DIRECT_REFUSED, /* no delegation or lease came in time, or the feature level is too low */
+    DIRECT_REFUSED, /* no delegation or lease came in time */
     DIRECT_UNKNOWN, /* the mount does not know a value, or the file's directory */
     DIRECT_BUSY,    /* another direct write of the same inode is in flight */
     DIRECT_REASONS

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A write-back mount's delegations, and the log of changes that it has answered but not stored. */
-#include "cluster/base/level.h"
 #include "fs/writeback/batch.h"
 #include "fs/writeback/evaluate.h"
 #include "tests/sim/mount.h"
@@ -79,7 +78,7 @@ bool mount_take(struct sim_mount *m, unsigned inode)
     struct sim *s = m->caller.sim;
     struct hold *h = &m->holds[m->all->inodes[inode].shard];
     if (mount_holds(m, inode) || h->closing || m->session == 0 || mount_refuses_changes(m) ||
-        s->now < m->cache[inode].cool_until || !mounts_have_level(s, LEVEL_6))
+        s->now < m->cache[inode].cool_until)
         return true;
     if (h->call && h->call->txn.writes[0].op == KV_CLEAN && mount_has_bug(m, BUG_CLEAN_OVERLAPS))
         h->call = NULL; /* the caller goes on sending it */
@@ -385,7 +384,7 @@ static bool is_held_up(const struct sim_mount *m)
 static void report_held_up(struct sim_mount *m)
 {
     struct sim *s = m->caller.sim;
-    if (!is_held_up(m) || !mounts_have_level(s, LEVEL_7) || mount_has_bug(m, BUG_NO_HELD_UP))
+    if (!is_held_up(m) || mount_has_bug(m, BUG_NO_HELD_UP))
         return;
     m->reported_at = s->now;
     s->counters.held_up_reports++;

@@ -4,7 +4,6 @@
  * and then appends to some of them, perhaps also to a new one, if they are unchanged. Each step returns
  * false when it has to wait.
  */
-#include "cluster/base/level.h"
 #include "tests/sim/mount.h"
 
 #define LAST_OPS 2
@@ -110,7 +109,7 @@ static void send_read(struct sim_mount *m, struct mount_thread *t, unsigned inod
         read->hi = delegation_key(arena_alloc(&call->memory, DELEGATION_KEY),
                                   (uint16_t)mounts_shard(i->shard), INODE_TAG, i->id + 1);
     }
-    if (!waits && mount_has_lease(m, lease) && mounts_have_level(s, LEVEL_6) && !chance(m, 4)) {
+    if (!waits && mount_has_lease(m, lease) && !chance(m, 4)) {
         s->counters.leased_reads++;
         call->lease = lease;
     }

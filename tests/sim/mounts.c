@@ -320,7 +320,7 @@ static void outage_run(struct sim *s, struct event *e)
     all->faults_pending--;
     if (s->quiet)
         return;
-    if (m->log.length == 0 || !mounts_have_level(s, LEVEL_7)) {
+    if (m->log.length == 0) {
         post(all, MS(1) + rng_below(&all->rng, MS(4)), outage_run);
         return;
     }

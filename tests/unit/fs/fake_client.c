@@ -112,7 +112,7 @@ void fake_time_out(struct client *c)
     pthread_mutex_lock(&c->k->lock);
     buf_unref(fake_apply(c->k, KV_CMD_LEVEL, enc_view(&e)));
     pthread_mutex_unlock(&c->k->lock);
-    end_session(c, client_level(c) >= LEVEL_8 ? KV_CMD_SESSION_TIME_OUT : KV_CMD_SESSION_CLOSE);
+    end_session(c, KV_CMD_SESSION_TIME_OUT);
 }
 
 void fake_idle(struct client *c)

@@ -59,7 +59,7 @@ void fake_idle(struct client *c);
 size_t fake_kept(struct client *c);
 /* The session of c is fenced, as by `session evict`; also one that has timed out, while c has no new one. */
 void fake_expire(struct client *c);
-/* The session of c ends by silence. Below LEVEL_8 that is a fence, too. */
+/* The session of c ends by silence. */
 void fake_time_out(struct client *c);
 /* The network fails under a write of the thread that made c, until its session has timed out. */
 struct fake_outage {

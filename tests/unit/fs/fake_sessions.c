@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the fake cluster answers about sessions. */
-#include "cluster/base/level.h"
 #include "cluster/client/loss_report.h"
 #include "cluster/client/outcome.h"
 #include "cluster/client/session_end.h"
@@ -38,10 +37,6 @@ int client_sessions(struct client *c, struct arena *a, struct counter **ret, siz
 int client_session_end(struct client *c, uint64_t session, enum session_end *ret)
 {
     c->ends_asked++;
-    if (client_level(c) < LEVEL_8) {
-        *ret = SESSION_END_FENCED;
-        return 0;
-    }
     pthread_mutex_lock(&c->k->lock);
     bool listed = kv_lists_session(c->k->kv, session);
     bool timed_out = session_events_find(kv_timed_out(c->k->kv), session) != NULL;

@@ -3,7 +3,6 @@
 #include "tests/unit/fs/fake_snapshot.h"
 
 #include <stdatomic.h>
-#include "cluster/base/level.h"
 #include "cluster/client/snapshots.h"
 #include "cluster/kv/snapshot/marks.h"
 #include "tests/unit/fs/fake_impl.h"
@@ -42,8 +41,6 @@ int snapshots_take(struct client *c, const char *name, enum snapshot_kind kind,
     void (*hook)(void *arg) = atomic_exchange(&take_hook, NULL);
     if (hook)
         hook(take_arg);
-    if (k->level < LEVEL_6)
-        return errmsg_set(msg, -ERR_FORMAT, "snapshots need feature level 6");
     pthread_mutex_lock(&k->lock);
     int err = k->full ? errmsg_set(msg, -ERR_NO_SPACE, "the disk is full")
                       : snapshot_may_add(&k->catalog, bytes_str(name), kind, msg);

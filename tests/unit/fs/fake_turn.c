@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Turns delay nobody here, so tests meet every race. But a mount must end each one that it asks for. */
-#include "cluster/base/level.h"
 #include "tests/unit/fs/fake_impl.h"
 
 static _Thread_local bool has_turn;
@@ -12,7 +11,6 @@ void fake_note_turn(struct client *c, const struct txn *t, unsigned deadline_ms,
 {
     ASSERT(!has_turn || t->m.n_writes > 0 || (deadline_ms > 0 && deadline_ms <= READ_IN_TURN_MS));
     if (t->turn.session) {
-        ASSERT(client_level(c) >= LEVEL_9);
         has_turn = true;
         c->turns_asked++;
     } else if (has_turn && (rc == 0 || rc == -ERR_FAILED)) {

@@ -109,15 +109,6 @@ TEST(an_eviction_is_a_fence)
     end();
 }
 
-TEST(below_level_8_a_time_out_is_a_fence)
-{
-    begin();
-    fake_level(w.k, LEVEL_7);
-    time_out(NULL);
-    assert_lost();
-    end();
-}
-
 TEST(a_rival_that_takes_or_tests_a_lock_or_replaces_its_file_costs_all_buffers)
 {
     for (int rival = 0; rival < 3; rival++) {
@@ -300,17 +291,6 @@ static void time_out_and_recover(void *name)
 {
     time_out_and_notice(name);
     (void)!vnode_await_recovery(guard->vn);
-}
-
-TEST(an_unlock_whose_answer_comes_too_late_loses_nothing)
-{
-    begin();
-    fake_level(w.k, LEVEL_8); /* later, the recovery waits for the answer */
-    T_OK(lock(&w.a, F_WRLCK));
-    fake_after_write_by(w.a.client, pthread_self(), time_out_and_recover, "d");
-    T_OK(lock(&w.a, F_UNLCK));
-    assert_kept();
-    end();
 }
 
 TEST(numbered_appends_over_many_sessions_are_each_there_once_or_reported)

@@ -183,9 +183,6 @@ TEST(each_reason_to_refuse_a_snapshot_has_its_errno)
     struct pair p = pair_begin();
     struct snapshot_info s;
     T_ERRNO(EINVAL, volume_take_snapshot(p.a.v, "a..b", SNAPSHOT_MANUAL, &s));
-    fake_level(p.k, LEVEL_5);
-    T_ERRNO(EOPNOTSUPP, volume_take_snapshot(p.a.v, "s", SNAPSHOT_MANUAL, &s));
-    fake_level(p.k, LEVEL_6);
     for (unsigned i = 0; i < SNAPSHOTS_MAX; i++) {
         g_autofree char *name = g_strdup_printf("%u", i);
         (void)take(p.a.v, name);

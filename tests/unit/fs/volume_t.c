@@ -175,6 +175,13 @@ struct content content_of(struct volume *v, fs_ino ino)
     return inode_content(&n);
 }
 
+void plant_inode_field(struct volume *v, fs_ino ino, enum inode_offset field, uint64_t value)
+{
+    struct txn t CLEANUP(txn_finish) = {0};
+    txn_set64(&t, KEY(key_inode(ino)), field, value);
+    T_OK(volume_run(v, &t));
+}
+
 struct volume_file *open_file(struct volume *v, fs_ino ino, int flags)
 {
     struct volume_file *f;

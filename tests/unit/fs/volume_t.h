@@ -67,6 +67,8 @@ fs_ino make_dir(struct volume *v, fs_ino dir, const char *name);
 fs_ino find(struct volume *v, fs_ino dir, const char *name); /* 0: not there */
 struct volume_attr attr_of(struct volume *v, fs_ino ino);
 struct content content_of(struct volume *v, fs_ino ino);
+/* Overwrites 64 bits of the stored inode, to make one that an earlier release has left. */
+void plant_inode_field(struct volume *v, fs_ino ino, enum inode_offset field, uint64_t value);
 struct volume_file *open_file(struct volume *v, fs_ino ino, int flags);
 struct volume_file *create_file(struct volume *v, const char *name, int flags);
 void put(struct volume_file *f, const char *text, uint64_t off); /* as root */

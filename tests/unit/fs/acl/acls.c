@@ -168,17 +168,6 @@ TEST(only_directories_have_a_default_acl_and_symlinks_have_none_at_all)
     pair_end(&p);
 }
 
-TEST(below_level_6_no_acl_can_be_set)
-{
-    SKIP_WITH_WRITEBACK("it needs level 6");
-    struct pair p = pair_begin();
-    fake_level(p.k, LEVEL_5);
-    T_ERRNO(EOPNOTSUPP, set_acl(p.a.v, FS_ROOT, ACCESS, TEAM));
-    T_ERRNO(EOPNOTSUPP, set_acl(p.a.v, FS_ROOT, DEFAULT, TEAM));
-    assert_string_equal(get_acl(p.a.v, FS_ROOT, ACCESS), "");
-    pair_end(&p);
-}
-
 TEST(a_directory_gets_a_new_stamp_when_this_mount_changes_only_its_acl)
 {
     struct pair p = pair_begin();

@@ -156,17 +156,6 @@ TEST(a_task_prefers_no_group)
     pair_end(&p);
 }
 
-TEST(no_file_gets_a_place_that_an_older_mount_would_ignore)
-{
-    struct pair p = begin();
-    fake_level(p.k, LEVEL_5);
-    for (unsigned i = 0; i < FILES; i++) {
-        const fs_ino ino = filled(p.a.v, make_file(p.a.v, FS_ROOT, numbered(i)));
-        assert_int_equal(content_of(p.b.v, ino).place, ino);
-    }
-    pair_end(&p);
-}
-
 TEST(a_volume_that_has_not_seen_a_file_finds_the_nodes_of_its_stripes)
 {
     struct pair p = begin();

@@ -332,23 +332,6 @@ TEST(after_an_eviction_nothing_is_resent)
     end();
 }
 
-static void raise_level(void *arg UNUSED)
-{
-    fake_level(w.k, LEVEL_9);
-}
-
-TEST(a_time_out_just_before_level_9_appends_once)
-{
-    begin();
-    struct volume_file *log = open_file(w.a.v, w.ino, O_WRONLY | O_APPEND);
-    fake_level(w.k, LEVEL_8);
-    lose_answer(raise_level);
-    assert_int_equal(volume_write(log, "!", 1, 0, &root), -EIO);
-    volume_file_close(log);
-    assert_string_equal(text_of(w.b.v, w.ino), "old!");
-    end();
-}
-
 static void rival_locks_the_file(void *arg UNUSED)
 {
     T_OK(lock(&w.b, w.ino, F_WRLCK));

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* O_APPEND: small appends are gathered while no other mount changes the file. */
-#include "cluster/base/level.h"
 #include "tests/unit/fs/volume_t.h"
 
 /* A log that the first mount has begun: from here on it gathers. Nothing else is written before the
@@ -220,9 +219,8 @@ TEST(nothing_is_proved_of_appends_by_an_earlier_release)
     struct pair w = pair_with_file(O_RDWR);
     put(w.f, "one\n", 0);
     uint64_t first = version_of(&w);
-    fake_level(w.k, LEVEL_5);
     append_there(&w, "two\n");
-    fake_level(w.k, LEVEL_6);
+    plant_inode_field(w.b.v, w.ino, INODE_ENTRIES, 0); /* as releases before 0.3.0 left it */
     append_there(&w, "three\n");
     assert_false(only_appended(&w, first));
     pair_end(&w);

@@ -200,8 +200,6 @@ TEST(what_cannot_be_cloned_is_refused_without_a_request)
     T_ERRNO(EOPNOTSUPP, (int)clone_from(&w, 0, FS_BLOCK - 1));
     T_ERRNO(EOPNOTSUPP, (int)clone_from(&w, 2 * FS_STRIPE, SIZE));
     T_ERRNO(EOPNOTSUPP, (int)clone_from(&w, -FS_BLOCK, SIZE));
-    fake_level(w.p.k, LEVEL_5);
-    T_ERRNO(EOPNOTSUPP, (int)clone_from(&w, 0, SIZE));
     assert_int_equal(fake_reads(w.p.a.client) + fake_writes(w.p.a.client), requests);
     volume_file_close(log);
     volume_file_close(small);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Another mount changes a file between the steps of a flush, an append or a setattr. */
 #include <linux/falloc.h>
-#include "cluster/base/level.h"
 #include "cluster/base/proto/snapshot.h"
 #include "fs/data/overwrite.h"
 #include "tests/unit/fs/quota/quota_t.h"
@@ -393,16 +392,6 @@ TEST(a_repeated_transaction_counts_each_filled_hole_once)
     end();
 }
 
-TEST(blocks_are_sent_again_while_older_mounts_may_remove_them_without_a_stamp)
-{
-    begin();
-    fake_level(w.p.k, LEVEL_8);
-    const unsigned alone = writes_alone(&extension);
-    assert_int_equal(flush_against(&extension, update_header, alone, alone), 2 * alone);
-    assert_int_equal(fake_turns(w.p.a.client).asked, 0);
-    end();
-}
-
 /* A flush asks for a turn when it has lost, and for another after a wait. */
 static unsigned turns_after_losing_to(change *what)
 {
@@ -422,36 +411,6 @@ TEST(a_flush_waits_for_the_mount_that_removed_its_blocks_but_not_for_ever)
 TEST(a_flush_does_not_wait_for_a_mount_that_has_finished)
 {
     assert_int_equal(turns_after_losing_to(append), 1);
-}
-
-static void clean_at_level_7(void)
-{
-    fake_level(w.p.k, LEVEL_7);
-    clean_for_flush();
-    fake_level(w.p.k, LEVEL_9);
-}
-
-static void shrink_and_grow_at_level_7(void)
-{
-    fake_level(w.p.k, LEVEL_7);
-    shrink_and_grow_further();
-    fake_level(w.p.k, LEVEL_9);
-}
-
-TEST(a_mount_that_has_missed_two_levels_removes_no_blocks_unnoticed)
-{
-    begin();
-    const unsigned last = writes_alone(&extension);
-    flush_against(&extension, clean_at_level_7, last, last);
-    end();
-}
-
-TEST(nor_does_its_truncation)
-{
-    begin();
-    const unsigned last = writes_alone(&middle);
-    flush_against(&middle, shrink_and_grow_at_level_7, last, last);
-    end();
 }
 
 static bool is_long(void)

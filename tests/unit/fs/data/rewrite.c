@@ -11,17 +11,14 @@ static void ftruncate_to_0(struct volume_file *f)
 
 TEST(every_mount_sees_the_empty_file_when_open_returns)
 {
-    for (unsigned level = LEVEL_1; level <= LEVEL_NEWEST; level++) {
-        struct pair w = patient_pair();
-        fake_level(w.k, level);
-        w.ino = saved(&w.a, "old");
-        struct volume_attr before = attr_of(w.b.v, w.ino);
-        w.f = open_file(w.a.v, w.ino, O_WRONLY | O_TRUNC);
-        assert_string_equal(text_of(w.a.v, w.ino), "");
-        assert_string_equal(text_of(w.b.v, w.ino), "");
-        assert_true(attr_of(w.b.v, w.ino).mtime_ns > before.mtime_ns);
-        pair_end(&w);
-    }
+    struct pair w = patient_pair();
+    w.ino = saved(&w.a, "old");
+    struct volume_attr before = attr_of(w.b.v, w.ino);
+    w.f = open_file(w.a.v, w.ino, O_WRONLY | O_TRUNC);
+    assert_string_equal(text_of(w.a.v, w.ino), "");
+    assert_string_equal(text_of(w.b.v, w.ino), "");
+    assert_true(attr_of(w.b.v, w.ino).mtime_ns > before.mtime_ns);
+    pair_end(&w);
 }
 
 TEST(ftruncate_removes_what_both_mounts_wrote_before)

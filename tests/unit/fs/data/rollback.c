@@ -364,20 +364,6 @@ TEST(a_hole_that_is_made_while_the_contents_are_exchanged_is_there)
     pair_end(&w);
 }
 
-TEST(a_mount_that_knows_of_no_exchange_finds_the_new_contents_under_the_number_of_the_file)
-{
-    struct pair w = with_old_contents();
-    struct inode n;
-    fake_level(w.k, LEVEL_3);
-    truncate_it(&w);
-    assert_int_equal(write_on(w.f, 'n', MIB(8)), MIB(8));
-    T_OK(volume_flush(w.f));
-    T_OK(inode_read(w.b.v, w.ino, NULL, &n));
-    assert_int_equal(inode_content_id(&n), w.ino);
-    assert_true(holds(w.b.v, w.ino, MIB(8), 'n'));
-    pair_end(&w);
-}
-
 /* A kernel that keeps pages of the new contents would take them for the old ones. */
 TEST(restored_contents_have_a_time_of_their_own)
 {

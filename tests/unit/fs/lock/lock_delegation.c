@@ -329,16 +329,6 @@ TEST(a_list_whose_return_may_still_happen_gives_out_none)
     pair_end(&w);
 }
 
-TEST(mounts_of_an_older_level_meet_no_such_row)
-{
-    struct pair w = pair_with_file(O_RDWR);
-    fake_level(w.k, LEVEL_3);
-    for (unsigned i = 0; i < 10; i++)
-        lock(w.a.v, w.ino, i % 2 ? F_UNLCK : F_WRLCK, 1);
-    assert_false(is_delegated(w.a.v, w.ino));
-    pair_end(&w);
-}
-
 /* --- many at once ------------------------------------------------------------------------------- */
 
 #define PLACES 4

@@ -256,29 +256,6 @@ TEST(no_delegation_is_taken_while_a_waiter_is_listed)
     end();
 }
 
-TEST(below_level_9_no_waiter_is_listed)
-{
-    struct process p;
-    begin(F_WRLCK);
-    fake_level(w.k, LEVEL_8);
-    queue_up(&p, &w.b, 1, F_WRLCK);
-    assert_int_equal(listed(), 0);
-    release();
-    T_OK(join(&p));
-    end();
-}
-
-TEST(a_mount_that_has_not_heard_of_level_9_wakes_waiters)
-{
-    begin(F_WRLCK);
-    list_absent(&w.b, 2);
-    fake_level(w.k, LEVEL_8);
-    release();
-    assert_int_equal(listed(), 2);
-    assert_int_equal(wake_keys(), 1);
-    end();
-}
-
 /* --- write-back --- */
 
 static void begin_with_log(void)

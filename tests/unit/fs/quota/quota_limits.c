@@ -108,14 +108,6 @@ TEST(a_bad_limit_is_refused_and_changes_nothing)
     pair_end(&p);
 }
 
-TEST(no_quota_can_be_set_while_old_mounts_may_run)
-{
-    struct pair p = pair_begin();
-    fake_level(p.k, LEVEL_5);
-    T_ERRNO(EOPNOTSUPP, set_limit(p.a.v, FS_ROOT, BYTES, "1M"));
-    pair_end(&p);
-}
-
 TEST(removing_the_directory_ends_its_quota)
 {
     struct pair p = pair_begin();

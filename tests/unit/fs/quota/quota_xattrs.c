@@ -20,11 +20,14 @@ static void set(struct volume *v, fs_ino ino, char letter, size_t size)
     T_OK(try_set(v, ino, letter, size, 0));
 }
 
-static void set_at_level_6(struct pair *p, fs_ino ino, char letter, size_t size)
+/* Stores an attribute as 0.3.0 did: neither the inode nor its quota counts it. */
+static void plant_uncounted(struct pair *p, fs_ino ino, char letter, size_t size)
 {
-    fake_level(p->k, LEVEL_6);
-    set(p->a.v, ino, letter, size);
-    fake_level(p->k, LEVEL_NEWEST);
+    g_autofree char *name = g_strdup_printf("user.%c", letter), *zeros = g_malloc0(size);
+    struct txn t CLEANUP(txn_finish) = {0};
+    txn_put(&t, KEY(key_xattr(ino, name)), bytes_of(zeros, size - strlen(name)));
+    txn_time64(&t, KEY(key_inode(ino)), INODE_CTIME);
+    T_OK(volume_run(p->a.v, &t));
 }
 
 static uint64_t bytes_in(struct pair *p, fs_ino dir)
@@ -258,15 +261,15 @@ TEST(an_attribute_that_another_mount_sets_at_the_last_moment_is_counted_exactly)
 
 /* --- earlier releases, and damage ------------------------------------------------------------- */
 
-TEST(attributes_of_level_6_are_not_taken_off_the_usage)
+TEST(uncounted_attributes_are_not_taken_off_the_usage)
 {
     struct pair p = limited_pair("0");
     fs_ino file = make_file(p.a.v, p.ino, "f");
     set(p.a.v, p.ino, 'a', 10);
-    set_at_level_6(&p, file, 'a', 100);
-    set_at_level_6(&p, file, 'b', 100);
-    set_at_level_6(&p, make_dir(p.a.v, p.ino, "sub"), 'a', 100);
-    assert_int_equal(row_of(p.a.v, file).xattrs, 0); /* or an old mount would see more links */
+    plant_uncounted(&p, file, 'a', 100);
+    plant_uncounted(&p, file, 'b', 100);
+    plant_uncounted(&p, make_dir(p.a.v, p.ino, "sub"), 'a', 100);
+    assert_int_equal(row_of(p.a.v, file).xattrs, 0);
     T_OK(volume_removexattr(p.a.v, file, "user.a", &root));
     T_OK(volume_unlink(p.a.v, p.ino, "f", &root));
     T_OK(volume_rmdir(p.a.v, p.ino, "sub", &root));
@@ -275,26 +278,17 @@ TEST(attributes_of_level_6_are_not_taken_off_the_usage)
     pair_end(&p);
 }
 
-TEST(attributes_of_level_6_count_once_one_is_set_and_can_be_replaced_beyond_the_limit)
+TEST(uncounted_attributes_count_once_one_is_set_and_can_be_replaced_beyond_the_limit)
 {
     struct pair p = limited_pair("50");
     fs_ino file = make_file(p.a.v, p.ino, "f");
-    set_at_level_6(&p, file, 'a', 100);
-    set_at_level_6(&p, file, 'b', 1000);
+    plant_uncounted(&p, file, 'a', 100);
+    plant_uncounted(&p, file, 'b', 1000);
     fs_ino second = make_file(p.a.v, p.ino, "g");
-    set_at_level_6(&p, second, 'a', 20);
+    plant_uncounted(&p, second, 'a', 20);
     set(p.a.v, second, 'b', 10);
     set(p.a.v, file, 'a', 90);
     assert_int_equal(bytes_in(&p, p.ino), 1120);
-    pair_end(&p);
-}
-
-TEST(a_mount_that_has_not_heard_of_level_7_keeps_a_count_that_exists)
-{
-    struct pair p = limited_pair("0");
-    set(p.a.v, p.ino, 'a', 10);
-    set_at_level_6(&p, p.ino, 'b', 100);
-    assert_int_equal(bytes_in(&p, p.ino), 110);
     pair_end(&p);
 }
 

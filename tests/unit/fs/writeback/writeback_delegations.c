@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What a mount with write-back takes, and when it gives that back. */
 #include "fs/core/turn.h"
-#include "cluster/base/level.h"
 #include "cluster/base/proto/delegation.h"
 #include "tests/unit/fs/writeback/writeback_t.h"
 
@@ -152,15 +151,6 @@ TEST(on_a_full_disk_the_log_lands_and_the_next_change_gets_the_error)
     T_OK(volume_sync(p.a.v));
     assert_string_equal(text_of(p.b.v, file), "contents");
     fake_full(p.k, false);
-    pair_end(&p);
-}
-
-TEST(below_feature_level_6_the_option_does_nothing)
-{
-    struct pair p = writeback_pair();
-    fake_level(p.k, LEVEL_5);
-    make_file(p.a.v, p.ino, "f");
-    assert_int_equal(stats_of(&p.a).takes, 0);
     pair_end(&p);
 }
 

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* When a mount tells the leaders that it waits for the cluster (fs/writeback/held_up.c). */
-#include "cluster/base/level.h"
 #include "tests/unit/fs/writeback/writeback_t.h"
 
 #define HEALTHY 0                 /* a shard of the group that always answers */
@@ -139,21 +138,6 @@ TEST(the_wait_of_a_batch_goes_on_when_it_is_refused_for_damage)
     fake_before_write(p.a.client, 2, observe, &retry);
     T_OK(volume_sync(p.a.v));
     assert_in_range(retry.asked_ns, 1, logged_ns);
-    pair_end(&p);
-}
-
-TEST(nothing_is_reported_below_level_7)
-{
-    struct pair p = writeback_pair();
-    struct writeback *wb = writeback_of(&p.a);
-    fake_level(p.k, LEVEL_6);
-    log_a_change(&p, hold_directory(&p, HEALTHY));
-    fake_hold_batches(p.a.client, true);
-    TUNE(&p.a, held_up_ns, MILLISECONDS(1));
-    TUNE(&p.a, batch_ns, 0);
-    T_EVENTUALLY(stats_of(&p.a).log_age_ns > 50 * wb->tuning.held_up_ns);
-    assert_int_equal(fake_held_up(p.a.client, HEALTHY).reports, 0);
-    fake_hold_batches(p.a.client, false);
     pair_end(&p);
 }
 
