@@ -50,8 +50,7 @@ struct guest_service {
     int refused;       /* why it is SHUT again; 0: nobody needed it any more */
     bool handing_over; /* the node ends, and its mounts may still take their files along */
     bool stopping, canceled;
-    bool wants_callers; /* as in guest_watch_out: guests do not learn the feature level */
-    GPtrArray *mounts;  /* guest_mounts.c */
+    GPtrArray *mounts; /* guest_mounts.c */
     unsigned inside[FAIR_POOL_LANES];
     pthread_t keeper;
     bool has_keeper;

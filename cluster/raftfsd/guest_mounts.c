@@ -8,7 +8,6 @@
 #include "cluster/activity/activity.h"
 #include "cluster/activity/collector.h"
 #include "cluster/base/clock.h"
-#include "cluster/base/level.h"
 #include "cluster/base/log.h"
 #include "cluster/node/read_only_mounts.h"
 #include "cluster/raftfsd/guest_impl.h"
@@ -22,7 +21,7 @@ struct mount {
     uint64_t heard_ns;
     char *text; /* what the log says of it; NULL: it has only asked whether this node works */
     struct guest_request *watch; /* parked; or NULL */
-    uint64_t watched_ns;         /* when the last one came; 0: it is of an older release */
+    uint64_t watched_ns;         /* when the last one came; 0: none has */
     struct activity *activity;
     struct collector *collector;
     char *from;
@@ -146,7 +145,7 @@ static enum guest_advice advice_of(const struct guest_service *s)
 
 static void answer_watch(struct guest_service *s, struct guest_request *q, bool with_evictions)
 {
-    const struct guest_watch_out out = {.advice = advice_of(s), .wants_callers = s->wants_callers};
+    const struct guest_watch_out out = {.advice = advice_of(s), .wants_callers = 1};
     struct enc e CLEANUP(enc_finish) = {0};
     enc_raw(&e, &out, sizeof(out));
     if (with_evictions && s->state == OPEN)
@@ -162,7 +161,6 @@ int guest_mounts_watch(struct guest_service *s, struct guest_request *q,
     if (q->wants.n < fixed)
         return -ERR_INVALID;
     memcpy(&in, q->wants.p + sizeof(q->head), sizeof(in));
-    s->wants_callers = node_level(s->node) >= LEVEL_8;
     /* It does not bring back a mount that has left or was unmounted a moment ago. */
     struct mount *m = in.wait ? find_mount(s, q->key, q->mount) : NULL;
     if (m) {

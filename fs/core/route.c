@@ -5,7 +5,6 @@
 #include "fs/core/turn.h"
 
 #include "cluster/base/clock.h"
-#include "cluster/base/log.h"
 #include "cluster/base/progress.h"
 
 /* A new range costs each busy delegation a request, so the first one is large enough for most work. */

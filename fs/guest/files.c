@@ -194,10 +194,6 @@ int op_read(struct op *r)
         return rc;
     int64_t n = volume_read(h->file, enc_room(r->answer, size), size, in->offset);
     r->answer->n -= size - (size_t)MAX(n, 0);
-    /* An older mount with large pages asks for more than an answer holds. A read(2), which has a lock owner, may be
-     * short; but the page cache would take that for the end of the file. */
-    if (n == GUEST_IO_MAX && in->size > size && !(in->read_flags & FUSE_READ_LOCKOWNER))
-        return -EIO;
     return (int)MIN(n, 0);
 }
 

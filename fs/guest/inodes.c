@@ -360,15 +360,13 @@ void inodes_sweep(struct op *r, uint64_t now_ns)
 
 /* --- files that only a kernel's cache keeps ----------------------------------------------------- */
 
-/* An older mount cannot be asked to evict, so its reference is dropped once the call that needed it
- * is over. */
 void inode_evict(struct guest *g, fs_ino ino)
 {
     struct guest_inode *k = g_hash_table_lookup(g->inodes, &ino);
 
     if (!k)
         return;
-    if (k->outside || (!g->evicts && clock_mono_ns() >= k->checked_ns + CALL_NS)) {
+    if (k->outside) {
         k->lookups = 0;
         drop_unused(g, k);
     } else {
@@ -382,7 +380,6 @@ void inodes_take_evictions(struct guest *g, struct enc *ret)
     gpointer value;
     unsigned n = 0;
 
-    g->evicts = true;
     g_hash_table_iter_init(&all, g->inodes);
     while (g->has_evictions && n < GUEST_EVICTIONS_MAX &&
            g_hash_table_iter_next(&all, NULL, &value)) {

@@ -2,7 +2,7 @@
 /* Counts a guest's requests and records its removals, for `raftfsctl top` and `raftfsctl removed`. */
 #include "fs/guest/impl.h"
 
-/* An older mount names only the thread. */
+/* A request in FILES, unlike one in FILES_FROM, names only the thread. */
 static uint32_t pid_of(const struct op *r)
 {
     return r->observer->pid ?: r->head.pid;

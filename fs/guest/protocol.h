@@ -5,8 +5,8 @@
  * Requests and replies are those of linux/fuse.h on x86-64. The other supported architectures
  * differ only in some flags of open(2), which both ends translate.
  *
- * The mount adds requests of its own, with the same headers. An older node replies to them with
- * ENOSYS, and an older mount does not send them, so they need no feature level.
+ * The mount adds requests of its own, with the same headers. Guests do not hold the feature
+ * level back, and a mount must expect ENOSYS for a request that the previous release lacks.
  */
 #pragma once
 
@@ -53,15 +53,14 @@ static inline int guest_flags_decode(uint32_t flags)
 /* Among the flags of a SETXATTR, whose fixed part has 8 bytes: the kernel's FUSE_SETXATTR_ACL_KILL_SGID. */
 #define GUEST_XATTR_KILL_SGID (1U << 16)
 
-/* In an INTERRUPT, instead of a request's number: all of the mount that wait for a lock. A node
- * before version 0.7.0 ignores it. */
+/* In an INTERRUPT, instead of a request's number: all of the mount that wait for a lock. */
 #define GUEST_ALL_WAITERS UINT64_MAX
 
 /* --- generations --- */
 
 /* A mount moves to its next generation, modulo 2^16, when it abandons a request that has an effect
  * or ends leases, and when its serving process restarts (fence.c). A request carries the generation in
- * the padding at the end of its header. An older node ignores it; an older mount sends 0. */
+ * the padding at the end of its header. */
 #define GUEST_GENERATION_AT (sizeof(struct fuse_in_header) - sizeof(uint16_t))
 
 static inline uint16_t guest_generation(const void *header)
@@ -81,7 +80,7 @@ static inline void guest_set_generation(void *header, uint16_t generation)
 /* --- bindings (binding.c) --- */
 
 /* A change carries the epoch of its mount's binding, where the kernel would put the length of
- * extensions. 0: it has none, as those of an older mount. */
+ * extensions. 0: it has none. */
 #define GUEST_EPOCH_AT (GUEST_GENERATION_AT - sizeof(uint16_t))
 
 static inline uint16_t guest_epoch(const void *header)
@@ -100,7 +99,7 @@ static inline void guest_set_epoch(void *header, uint16_t epoch)
 
 /* --- losses --- */
 
-/* Flags of a FLUSH, in its field `unused`. An older node ignores them; an older mount sends 0. */
+/* Flags of a FLUSH, in its field `unused`. */
 
 /* If it succeeds although an FSYNC of the handle would report a loss, the reply has a body: that errno (uint32_t).
  * Each loss is told once for each handle. */
@@ -113,8 +112,7 @@ static inline void guest_set_epoch(void *header, uint16_t epoch)
 #define GUEST_REPLY_MISSED (1U << 16)
 
 /* Among the flags of a GETATTR or FLUSH of the mount's own: each reply that is about a file (guest_file_of) is to be
- * followed by a guest_file_state, which the length in its header does not count. That lasts for this generation,
- * because the next serving process may be of an older release. */
+ * followed by a guest_file_state, which the length in its header does not count. That lasts for this generation. */
 #define GUEST_WANTS_STATES (1U << 17)
 
 /* As of the end of the request. It is zero if the mount does not have the file open on this node. */
@@ -169,12 +167,12 @@ enum guest_opcode {
      * EAGAIN. In: guest_settle_in. The reply is empty. */
     GUEST_SETTLE,
     /* In: at most GUEST_PROGRESS_MAX handles (uint64_t). Out: for each a number (uint64_t) that
-     * rises while a flush of its file advances. ENOSYS before version 0.6.0. */
+     * rises while a flush of its file advances. */
     GUEST_PROGRESS,
     /* Asks for the state of inodes, and for a lease on each. In: guest_lease_in, and at most
      * GUEST_LEASES_MAX times a guest_lease_item with its name. Out: a guest_lease_out for each. The
      * first is the inode that the header names. The others are directories, which the node skips
-     * if they would delay the reply. ENOSYS before version 0.7.0. */
+     * if they would delay the reply. */
     GUEST_LEASE,
 };
 
@@ -200,7 +198,7 @@ struct guest_watch_in {
 enum guest_advice { GUEST_STAY, GUEST_DRAINED, GUEST_STOPPING };
 struct guest_watch_out {
     uint32_t advice;
-    uint32_t wants_callers; /* from now on all nodes take FILES_FROM; an older node sends 0 */
+    uint32_t wants_callers; /* always 1; a mount of 0.7.0 sends FILES_FROM only after that */
 };
 
 struct guest_leave_in {

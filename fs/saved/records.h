@@ -261,7 +261,7 @@ struct saved_guest {
 };
 
 struct saved_binding {
-    uint64_t session, ticket; /* fs/guest/protocol.h; ticket 0: the node is of an older release */
+    uint64_t session, ticket; /* fs/guest/protocol.h */
     uint32_t node;
     uint16_t epoch;      /* of the last GUEST_BIND that was sent */
     uint8_t usable;      /* changes may be sent under it */

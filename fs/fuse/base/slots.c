@@ -527,7 +527,6 @@ static bool is_due(const struct slots *s, struct saved_request *record)
 static struct unfinished_request describe(const struct fuse_in_header *h)
 {
     struct unfinished_request r = {.unique = h->unique,
-                                   .takes_lock = request_takes_lock(h),
                                    .fails_fsync = h->opcode == FUSE_FSYNC,
                                    .fails_write = h->opcode == FUSE_WRITE && !is_repeatable(h)};
 

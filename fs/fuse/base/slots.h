@@ -26,7 +26,6 @@ void slots_destroy(struct slots *s); /* no slot is in use; accepts NULL */
 /* Those of them that an earlier process had started. Borrowed and constant. */
 struct unfinished_request {
     uint64_t unique;
-    bool takes_lock;
     /* Its program gets EIO, which may be the report of a loss (fs/saved/marks.h). */
     bool fails_fsync, fails_write;
     uint64_t handle; /* of these two */

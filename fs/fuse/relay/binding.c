@@ -38,8 +38,7 @@ void relay_binding_finish(struct relay_binding *b)
 
 static void save(struct relay_binding *b)
 {
-    b->record->outstanding =
-        b->record->ticket && (b->in_flight || b->doubt || g_hash_table_size(b->unflushed));
+    b->record->outstanding = b->in_flight || b->doubt || g_hash_table_size(b->unflushed);
     saved_order();
 }
 
@@ -186,7 +185,7 @@ static int query(struct relay_nodes *n, uint32_t node, unsigned opcode, struct b
 {
     pthread_mutex_unlock(&n->lock);
     int r = relay_query_node(n, node, opcode, in, cancel, ret);
-    if (r > 0 && r != ENOSYS)
+    if (r > 0)
         relay_pause(cancel, PAUSE_MS);
     pthread_mutex_lock(&n->lock);
     return r == EUSERS ? -ERR_IO : r;
@@ -199,11 +198,6 @@ static int settle(struct relay_nodes *n, uint32_t node, struct client_cancel *ca
     struct enc out CLEANUP(enc_finish) = {0};
     int r = query(n, node, GUEST_SETTLE, bytes_of(&in, sizeof(in)), cancel, &out);
 
-    if (r == ENOSYS) {
-        log_event(LOG_WARN, "n%u is too old to tell whether n%u may still store earlier changes",
-                  node, in.node);
-        return 0;
-    }
     if (r > 0 && !b->waiting) {
         log_event(LOG_WARN,
                   "changes wait for=n%u session=%" G_GUINT64_FORMAT ": it may still store earlier "
@@ -231,17 +225,16 @@ static int bind_to(struct relay_nodes *n, uint32_t node, struct client_cancel *c
 {
     struct saved_binding *record = n->binding.record;
     struct enc out CLEANUP(enc_finish) = {0};
-    struct guest_binding made = {0};
+    struct guest_binding made;
 
     begin_epoch(&n->binding);
     const struct guest_bind_in in = {.epoch = record->epoch};
     int r = query(n, node, GUEST_BIND, bytes_of(&in, sizeof(in)), cancel, &out);
-    if (r && r != ENOSYS)
+    if (r)
         return r > 0 ? -ERR_BUSY : r;
-    if (r == 0 && out.n != sizeof(made))
+    if (out.n != sizeof(made))
         return -ERR_IO;
-    if (r == 0)
-        memcpy(&made, out.p, sizeof(made));
+    memcpy(&made, out.p, sizeof(made));
     record->session = made.session;
     record->ticket = made.ticket;
     record->node = node;
@@ -313,7 +306,7 @@ static int ask_change(struct relay_nodes *n, struct relay_ask *a, uint32_t node,
     pthread_mutex_unlock(&n->lock);
     if (r)
         return r;
-    guest_set_epoch(request, epoch); /* an older node ignores it, until it is upgraded */
+    guest_set_epoch(request, epoch);
     r = relay_ask_node(n, a, node, &reply, &answer);
     const int error = r == 0 ? relay_error_of(answer) : r == -ERR_BUSY ? EAGAIN : EIO;
     pthread_mutex_lock(&n->lock);

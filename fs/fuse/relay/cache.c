@@ -11,7 +11,6 @@ struct relay_cache *relay_cache_create(struct relay_nodes *nodes)
 
     c->nodes = nodes;
     pthread_mutex_init(&c->lock, NULL);
-    c->old_node = UINT64_MAX;
     c->directories = directories_create();
     c->pages = pages_create();
     c->streams = streams_create();
@@ -176,8 +175,6 @@ int cache_ask_for_leases(struct cache_call *k, enum guest_lease_subject subject,
     const struct bytes result = cache_result(k);
     const int error = relay_error_of(k->answer);
     c->is_far = clock_boot_ns() - sent_ns >= GUEST_LEASE_NS;
-    if (error == ENOSYS)
-        c->old_node = arrivals;
     if (result.n > 0 && result.n == n * sizeof(*ret))
         memcpy(ret, result.p, result.n);
     else
@@ -235,8 +232,6 @@ static int serve(struct cache_call *k, bool only_reads)
         return serve_change(k);
     if (k->head.opcode == FUSE_RELEASE)
         streams_release(c->streams, get_le64(k->arguments + offsetof(struct fuse_release_in, fh)));
-    if (c->old_node == c->nodes->arrivals)
-        return cache_pass(k);
     switch (k->head.opcode) {
     case FUSE_LOOKUP:
         return directories_lookup(k);

@@ -22,7 +22,6 @@ struct relay_cache {
     uint64_t epoch;       /* rises when the mount gives up all its leases */
     unsigned changes;     /* requests in flight for which it has done so */
     bool is_far;          /* the last GUEST_LEASE took longer than a lease lasts */
-    uint64_t old_node;    /* relay_nodes.arrivals when a node last did not know GUEST_LEASE */
     bool keeps_data;
     size_t readahead;
     struct directories *directories;

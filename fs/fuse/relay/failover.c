@@ -345,14 +345,14 @@ int relay_search_for_all(struct relay_nodes *n, struct client_cancel *cancel, in
         relay_pause(cancel, PAUSE_MS);
     pthread_mutex_lock(&n->lock);
     n->searching = false;
-    if (r >= 0) {
-        found(n, choice.node, has_open_files && r == 0);
+    if (r == 0) {
+        found(n, choice.node, has_open_files);
         *ret_error = choice.error;
     }
     n->refused = is_lasting(r) ? r : 0;
     n->refused_ns = clock_mono_ns();
     pthread_cond_broadcast(&n->changed);
-    return MIN(r, 0);
+    return r;
 }
 
 /* After a restart: the node that has the open files may have joined or moved since the conf was written. */

@@ -38,9 +38,8 @@ typedef void relay_evict_fn(void *ctx, const uint64_t *inos, size_t n);
 NODISCARD int relay_nodes_watch(struct relay_nodes *n, relay_evict_fn *evict, void *ctx);
 void relay_nodes_unwatch(struct relay_nodes *n); /* fine if there is no such thread */
 
-void relay_nodes_pin(struct relay_nodes *n, bool on);       /* as relay_pin */
-uint32_t relay_nodes_current(struct relay_nodes *n);        /* 0: it has none now */
-bool relay_nodes_want_callers(const struct relay_nodes *n); /* relay_ask.caller may be set */
+void relay_nodes_pin(struct relay_nodes *n, bool on); /* as relay_pin */
+uint32_t relay_nodes_current(struct relay_nodes *n);  /* 0: it has none now */
 
 /* One request of the kernel, on its thread's stack. */
 struct relay_ask {

@@ -27,7 +27,6 @@ typedef void relay_stored_fn(void *ctx, uint64_t handle);
 
 struct relay_nodes {
     struct client *client;
-    _Atomic bool want_callers; /* a node has said so in a guest_watch_out */
     uint64_t mount;            /* atomic */
     uint64_t asked;            /* atomic: requests of our own */
     _Atomic uint64_t arrivals; /* how often a node was chosen */
@@ -71,7 +70,7 @@ struct relay_own {
 };
 
 /* Of a node that works; the best first. */
-enum relay_rank { RANK_STAYS, RANK_OLDER_RELEASE, RANK_DRAINED, RANK_STOPS };
+enum relay_rank { RANK_STAYS, RANK_DRAINED, RANK_STOPS };
 
 struct relay_choice {
     uint32_t node;
@@ -131,7 +130,6 @@ void relay_binding_left(struct relay_nodes *n, uint32_t node, struct bytes files
 /* --- handover.c --- */
 
 enum relay_rank relay_rank_of(struct relay_nodes *n, uint32_t node, struct client_cancel *cancel);
-/* Gives n->open_files to this node, by the thread that searches. 0: they are open there; 1: the node is of an older
- * release, and they are lost; -ERR_UNREACHABLE: try again. */
+/* Gives n->open_files to this node, by the thread that searches. -ERR_UNREACHABLE: try again. */
 NODISCARD int relay_reopen(struct relay_nodes *n, uint32_t node, struct client_cancel *cancel,
                            struct errmsg *msg);

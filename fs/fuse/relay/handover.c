@@ -13,14 +13,13 @@
 #define WATCH_MS    30000 /* a node answers within two seconds, unless it waits for the cluster */
 #define ROUND_MS    200   /* from one watch to the next, at least */
 #define RETRY_MS    1000
-#define OLDER_MS    10000 /* a node of an older release is asked again: it may have been upgraded */
 #define QUIET_NS    UINT64_C(3000000000) /* for the requests that are under way */
 #define LOCKS_NS    UINT64_C(2000000000) /* a drain waits so long for a moment without locks */
 #define LOOK_MS     20
 #define TRANSFER_MS 30000
 #define SINGLY_MAX  8 /* interrupts in one round, which cost a round trip each */
 
-/* Its advice, or -ERR_FORMAT from an older release, or another error. */
+/* Its advice, or an error. */
 static int watch(struct relay_nodes *n, uint32_t node, bool wait, struct client_cancel *cancel)
 {
     const struct guest_watch_in in = {.wait = wait};
@@ -37,24 +36,17 @@ static int watch(struct relay_nodes *n, uint32_t node, bool wait, struct client_
                           .cancel = cancel};
     int r = relay_say(n, node, &q, NULL);
     if (r == 0 && (q.error || q.out.n < sizeof(out)))
-        r = -ERR_FORMAT;
+        r = -ERR_INVALID;
     if (r == 0) {
         size_t evictions = (q.out.n - sizeof(out)) / sizeof(uint64_t);
         memcpy(&out, q.out.p, sizeof(out));
         r = (int)MIN(out.advice, GUEST_STOPPING);
-        if (out.wants_callers)
-            n->want_callers = true;
         if (wait && evictions) /* aligned as malloc's memory is */
             n->evict(n->evict_ctx, (const uint64_t *)(const void *)(q.out.p + sizeof(out)),
                      evictions);
     }
     enc_finish(&q.out);
     return r;
-}
-
-bool relay_nodes_want_callers(const struct relay_nodes *n)
-{
-    return n->want_callers;
 }
 
 enum relay_rank relay_rank_of(struct relay_nodes *n, uint32_t node, struct client_cancel *cancel)
@@ -66,8 +58,6 @@ enum relay_rank relay_rank_of(struct relay_nodes *n, uint32_t node, struct clien
     switch (advice) {
     case GUEST_STAY:
         return RANK_STAYS;
-    case -ERR_FORMAT:
-        return RANK_OLDER_RELEASE;
     case GUEST_DRAINED:
         return RANK_DRAINED;
     default:
@@ -88,8 +78,8 @@ int relay_reopen(struct relay_nodes *n, uint32_t node, struct client_cancel *can
     int r = relay_say(n, node, &q, msg);
 
     enc_finish(&q.out);
-    if (r == 0 && (q.error == 0 || q.error == ENOSYS))
-        return q.error != 0;
+    if (r == 0 && q.error == 0)
+        return 0;
     /* The node may have opened them. Should the mount come back to it after losing another node, they must not work
      * again, as if no data or lock had been lost there. */
     __atomic_add_fetch(&n->mount, 1, __ATOMIC_RELAXED);
@@ -205,7 +195,7 @@ static int follow(struct relay_nodes *n, uint32_t node)
     int advice = watch(n, node, true, &n->watch_cancel);
 
     if (advice < 0)
-        return advice == -ERR_FORMAT ? OLDER_MS : RETRY_MS;
+        return RETRY_MS;
     (void)!client_learn_nodes(n->client, node, &n->watch_cancel);
     if (advice == GUEST_DRAINED)
         leave_drained(n, node);

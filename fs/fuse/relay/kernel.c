@@ -4,7 +4,6 @@
 #include <string.h>
 #include <sys/uio.h>
 #include <unistd.h>
-#include "fs/acl/acl.h"
 #include "fs/fuse/base/setxattr.h"
 #include "fs/fuse/relay/kernel.h"
 
@@ -92,12 +91,6 @@ void kernel_shorten_setxattr(struct fuse_in_header *h)
 
     if (setxattr_shorten(h))
         in->flags |= GUEST_XATTR_KILL_SGID;
-}
-
-bool kernel_gets_acl(const struct fuse_in_header *h)
-{
-    return h->opcode == FUSE_GETXATTR &&
-           acl_kind_of((const char *)(h + 1) + sizeof(struct fuse_getxattr_in));
 }
 
 uint16_t kernel_pages_max(size_t page_size)

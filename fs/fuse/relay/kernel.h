@@ -25,7 +25,6 @@ bool kernel_answer(int device, const struct fuse_in_header *h, struct bytes answ
 /* Gives a request the form that nodes of all architectures understand. */
 void kernel_encode(struct fuse_in_header *h);
 void kernel_shorten_setxattr(struct fuse_in_header *h); /* changes h->len */
-bool kernel_gets_acl(const struct fuse_in_header *h);
 /* So many pages may one request have: the kernel bounds a READ by nothing else. */
 uint16_t kernel_pages_max(size_t page_size);
 

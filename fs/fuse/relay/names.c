@@ -98,8 +98,6 @@ static void answer_link(struct relay_names *n, const struct fuse_in_header *h,
     threads_put(n->threads, &past);
     if (past.link_refused)
         out->error = -ESTALE;
-    if (h->opcode == GUEST_RELINK && out->error == -ENOSYS)
-        out->error = -ENOENT;
 }
 
 /* The kernel would refuse by itself to link a file without links. */

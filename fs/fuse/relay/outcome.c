@@ -2,8 +2,8 @@
 /*
  * outcome.c - finds out what has become of the writes and locks of a guest's handles, and marks the files.
  *
- * Usually the state that comes with each reply tells (struct guest_file_state). If it is of another opening, or an
- * older node sends none, the mount *probes* the handle with a FLUSH of its own.
+ * Usually the state that comes with each reply tells (struct guest_file_state). If it is of another opening, or
+ * missing, as at the start of a generation, the mount *probes* the handle with a FLUSH of its own.
  */
 #include <inttypes.h>
 #include "cluster/base/clock.h"
@@ -172,7 +172,7 @@ static bool is_probe(const struct relay_call *c)
     return c->head.opcode == FUSE_FLUSH && (c->in.flush.unused & GUEST_WANTS_STATES);
 }
 
-/* An older node may not tell again of a loss that such a write has reported. */
+/* A probe may not tell again of a loss that such a write has reported. */
 static bool may_use_up_loss(const struct relay_call *c)
 {
     return c->head.opcode == FUSE_WRITE && !c->has_state && c->error && c->error != EINTR &&
@@ -360,7 +360,7 @@ static int probe_all(const struct relay_call *c, uint64_t ino, bool locks, bool 
 
 int outcome_verify(const struct relay_call *c)
 {
-    /* An older node would be asked each time, but only a new descriptor can outlive a lost lock. */
+    /* Without states the node would be asked each time, but only a new descriptor can outlive a lost lock. */
     const bool locks =
         c->has_state || c->head.opcode == FUSE_LOOKUP || guest_opens_file(c->head.opcode);
 

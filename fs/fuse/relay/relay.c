@@ -28,8 +28,6 @@
 #define KICK_MS 25
 #define POLL_MS 2000
 
-#define OLD_NODE_WAITERS 128 /* a node that ignores generations runs no more lock requests */
-
 _Static_assert(RELAY_HEAD <= SLOT_HEADROOM, "a request is sent from its slot");
 
 int relay_greet(struct fuse_session *session, bool checks, unsigned readahead_kib,
@@ -60,15 +58,9 @@ void relay_attach(struct relay *r, struct fuse_session *session, struct slots *s
     r->features = features;
     if (features & FUSE_DIRECT_IO_ALLOW_MMAP)
         relay_cache_keep_data(r->cache, (size_t)readahead_kib * KIB(1));
-    /* A node of an older release ignores generations. It may still wait for a lock, and would take
-     * it once more after the repeated request. */
-    for (guint i = 0, waiters = 0; i < unfinished->len; i++) {
-        const struct unfinished_request *u =
-            &g_array_index(unfinished, struct unfinished_request, i);
-        if (u->takes_lock && waiters++ < OLD_NODE_WAITERS)
-            relay_nodes_interrupt(r->nodes, 0, u->unique);
-        relay_unsynced_inherit(r->unsynced, u);
-    }
+    for (guint i = 0; i < unfinished->len; i++)
+        relay_unsynced_inherit(r->unsynced,
+                               &g_array_index(unfinished, struct unfinished_request, i));
 }
 
 /* --- threads --- */

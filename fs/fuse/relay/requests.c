@@ -46,11 +46,6 @@ static bool pass_answer(struct relay *r, struct fuse_in_header *h, const struct 
 
     if (!kernel_answer_fits(h, answer) || is_lost_file(r, h, answer))
         return false;
-    if (kernel_gets_acl(h) && kernel_error_of(answer) == EOPNOTSUPP) {
-        kernel_refuse(r->device, h->unique,
-                      ENODATA); /* an older node; the kernel would deny access */
-        return true;
-    }
     const uint64_t opened = kernel_opened_by(h, answer);
     if (opened)
         relay_files_opened(r->files, opened, kernel_opens_to_read(h));
@@ -73,8 +68,6 @@ static bool pass_answer(struct relay *r, struct fuse_in_header *h, const struct 
 /* The node reports who makes the load, and only this machine knows the process. */
 static void name_caller(struct worker *w)
 {
-    if (!relay_nodes_want_callers(w->relay->nodes))
-        return;
     const struct caller_process process = caller_process(w->h->pid, w->h->opcode);
     enc_reset(&w->caller);
     enc_u32(&w->caller, process.pid);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * unlocks.c - applies base/unlock_barrier.h to a guest. Only the mount knows the processes, so it flushes their files
- * with requests of its own before it sends the unlock. That works with nodes of every release.
+ * with requests of its own before it sends the unlock.
  */
 #include "fs/fuse/relay/kernel.h"
 #include "fs/fuse/relay/relay_impl.h"

@@ -287,12 +287,6 @@ static void time_out_and_notice(void *name)
     make_dir(w.a.v, FS_ROOT, name);
 }
 
-static void time_out_and_recover(void *name)
-{
-    time_out_and_notice(name);
-    (void)!vnode_await_recovery(guard->vn);
-}
-
 TEST(numbered_appends_over_many_sessions_are_each_there_once_or_reported)
 {
     SKIP_WITH_WRITEBACK("it places faults at single writes");

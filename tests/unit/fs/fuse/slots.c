@@ -166,15 +166,6 @@ TEST_WITH(a_request_whose_thread_has_crashed_twice_gets_eio, set_up, tear_down)
     assert_int_equal(fate_in_next_process(), FAILED);
 }
 
-/* A guest interrupts those at its node. That would cancel the unlock of a RELEASE. */
-TEST_WITH(an_unfinished_release_is_no_lock_request, set_up, tear_down)
-{
-    request(FUSE_RELEASE, 100);
-    read_and_die(true, SIGKILL);
-    assert_int_equal(fate_in_next_process(), SERVED);
-    assert_false(g_array_index(slots_unfinished(slots), struct unfinished_request, 0).takes_lock);
-}
-
 static bool pauses_during(uint32_t opcode)
 {
     struct slot *slot = NULL;

@@ -10,13 +10,12 @@ struct server servers[NODES + 1];
 struct relay_nodes *nodes;
 struct kernel program;
 uint64_t f, fh;
-bool delays, holds_reply, ignores_flush_flags, sends_no_states;
+bool delays, holds_reply, sends_no_states;
 void (*before_request)(void);
 void (*before_reply)(void);
 struct relay_cache *relay_cache;
 struct relay_unsynced *unsynced;
 uint64_t messages, received;
-bool knows_no_leases;
 
 static struct saved *records;
 static int saved_fd;
@@ -58,18 +57,10 @@ static struct buf *deliver(uint32_t node, struct bytes message, struct client_ca
     struct msg_files m;
 
     T_OK(dec_files(message, &a, &m));
-    if (ignores_flush_flags &&
-        get_le32(m.request.p + offsetof(struct fuse_in_header, opcode)) == FUSE_FLUSH)
-        put_le32((uint8_t *)m.request.p + sizeof(struct fuse_in_header) +
-                     offsetof(struct fuse_flush_in, unused),
-                 0);
-    uint8_t *opcode = (uint8_t *)m.request.p + offsetof(struct fuse_in_header, opcode);
-    if (knows_no_leases && get_le32(opcode) == GUEST_LEASE)
-        put_le32(opcode, UINT32_MAX);
     guests_serve(servers[node].guests, program.key, m.mount, &program.rights, m.request, &answer);
     if (relay_error_of(enc_view(&answer)) == EREMOTE)
         forward(m.request, &answer);
-    if ((sends_no_states || ignores_flush_flags) && answer.n)
+    if (sends_no_states && answer.n)
         answer.n = get_le32(answer.p);
     messages++;
     received += answer.n;
@@ -172,7 +163,7 @@ void restart_process(void)
 int set_up(void **state UNUSED)
 {
     mounts_flush_after_ns = UINT64_C(3600000000000);
-    ignores_flush_flags = sends_no_states = knows_no_leases = false;
+    sends_no_states = false;
     observer = node_begin();
     for (unsigned i = 1; i <= NODES; i++) {
         servers[i].m = mount_on(observer.cluster);

@@ -30,9 +30,7 @@ extern bool delays;                  /* the next message fails, and stays in the
 extern bool holds_reply;             /* the next message is executed, but its sender gives up */
 extern void (*before_request)(void); /* runs once, while a request is on its way */
 extern void (*before_reply)(void);   /* runs once, while a reply is on its way */
-extern bool ignores_flush_flags;     /* as a node before 0.4.0 does */
-extern bool sends_no_states;         /* as one of 0.4.0 */
-extern bool knows_no_leases;         /* as one of 0.6.0 */
+extern bool sends_no_states;         /* as in a generation that has not asked for them */
 
 void deliver_delayed(void); /* node 1 gets the message that has stayed in its socket */
 void resume(void);          /* node 1 executes and flushes all that it has */

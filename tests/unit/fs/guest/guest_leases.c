@@ -116,15 +116,7 @@ LEASED(it_asks_for_other_extended_attributes)
     T_OK(get_xattr(b, "user.x"));
 }
 
-LEASED(an_old_node_costs_one_more_message_once)
-{
-    knows_no_leases = true;
-    pass_time(GUEST_LEASE_NS);
-    assert_int_equal(messages_of_walk(), 7);
-    assert_int_equal(messages_of_walk(), 6);
-}
-
-LEASED(without_leases_a_walk_takes_as_many_messages_as_at_an_old_node)
+LEASED(without_leases_a_walk_takes_one_message_for_each_request)
 {
     chmod_elsewhere(b, 0700);
     assert_int_equal(messages_of_walk(), 6);
@@ -145,7 +137,8 @@ TEST_WITH(refused_leases_cost_the_node_hardly_more_reads_than_plain_requests, se
 {
     const unsigned reads = reads_of_walks(200);
 
-    knows_no_leases = true;
+    program.relay = NULL; /* past the mount's cache */
+    program.guests = servers[1].guests;
     assert_in_range(reads, 1, reads_of_walks(200) * 11 / 10);
 }
 

@@ -94,7 +94,7 @@ TEST_WITH(the_fsync_of_a_lost_descriptor_covers_no_writes_at_the_next_node, set_
     expect_one_report();
 }
 
-static void expect_fsync_to_repeat_eio(void)
+TEST_WITH(fsync_repeats_a_loss_that_the_old_node_has_reported_to_a_write, set_up, tear_down)
 {
     T_OK(k_write(&program, f, fh, "old"));
     expire(NULL);
@@ -103,17 +103,6 @@ static void expect_fsync_to_repeat_eio(void)
     T_OK(k_flush(&program, f, fh, 1));
     servers[1].state = HIDDEN;
     expect_one_report();
-}
-
-TEST_WITH(fsync_repeats_a_loss_that_the_old_node_has_reported_to_a_write, set_up, tear_down)
-{
-    expect_fsync_to_repeat_eio();
-}
-
-TEST_WITH(fsync_repeats_a_loss_that_a_node_of_an_earlier_release_has_reported, set_up, tear_down)
-{
-    ignores_flush_flags = true;
-    expect_fsync_to_repeat_eio();
 }
 
 static void lose_write_on_a_full_disk(void)

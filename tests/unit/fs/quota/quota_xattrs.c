@@ -20,7 +20,7 @@ static void set(struct volume *v, fs_ino ino, char letter, size_t size)
     T_OK(try_set(v, ino, letter, size, 0));
 }
 
-/* Stores an attribute as 0.3.0 did: neither the inode nor its quota counts it. */
+/* Stores an attribute as releases before 0.4.0 did: neither the inode nor its quota counts it. */
 static void plant_uncounted(struct pair *p, fs_ino ino, char letter, size_t size)
 {
     g_autofree char *name = g_strdup_printf("user.%c", letter), *zeros = g_malloc0(size);

@@ -32,14 +32,13 @@ enum how {
     STOPS,
     LACKS /* the directory */,
     DRAINED,
-    ENDS, /* and hands over first */
-    OLDER /* release */
+    ENDS /* and hands over first */
 };
 
 static struct {
     pthread_mutex_t lock;
     enum how how[NODES + 1];
-    unsigned done[NODES + 1][OWN(GUEST_BIND) + 1]; /* by opcode */
+    unsigned done[NODES + 1][OWN(GUEST_LEASE) + 1]; /* by opcode */
     uint64_t mount;
     uint16_t generation;  /* of the last request */
     uint64_t interrupted; /* the request that a node shall end */
@@ -114,9 +113,10 @@ static struct buf *answer_own(enum how how, const struct fuse_in_header *h)
     const struct guest_watch_out out = {.advice = how == DRAINED ? GUEST_DRAINED
                                                   : how == ENDS  ? GUEST_STOPPING
                                                                  : GUEST_STAY};
+    const struct guest_binding binding = {.session = 1, .ticket = 1};
 
-    if (how == OLDER || h->opcode == GUEST_BIND) /* guest_failover.c tests bindings */
-        return answer(ENOSYS, h->unique);
+    if (h->opcode == GUEST_BIND) /* guest_failover.c tests bindings */
+        return answer_with(0, h->unique, bytes_of(&binding, sizeof(binding)));
     if (h->opcode == GUEST_REOPEN)
         assert_memory_equal(h + 1, "files", 5);
     return answer_with(0, h->unique,
@@ -140,7 +140,7 @@ int client_ask_once(struct client *c UNUSED, struct client_once *o, unsigned *re
         uint8_t bytes[16384];
     } q;
 
-    assert_int_equal(o->type, MSG_files);
+    assert_int_equal(o->type, o->tail.n ? MSG_files_from : MSG_files);
     T_OK(dec_files(o->body, &a, &m));
     assert_in_range(m.request.n, sizeof(q.h), sizeof(q));
     memcpy(&q, m.request.p, m.request.n);
@@ -184,8 +184,7 @@ int client_ask_once(struct client *c UNUSED, struct client_once *o, unsigned *re
         *ret = answer(GUEST_FENCED, q.h.unique);
         return 0;
     }
-    const bool unknown = how == OLDER && q.h.opcode == FUSE_GETXATTR;
-    *ret = answer(how == LACKS ? ENOENT : unknown ? EOPNOTSUPP : 0, q.h.unique);
+    *ret = answer(how == LACKS ? ENOENT : 0, q.h.unique);
     return 0;
 }
 
@@ -400,20 +399,6 @@ TEST_WITH(the_kernel_keeps_no_written_data_back, set_up, tear_down)
     assert_in_range(out.minor, 31, FUSE_KERNEL_MINOR_VERSION);
 }
 
-/* The kernel would fail each permission check with any other error. */
-TEST_WITH(on_a_node_of_an_older_release_no_file_has_an_acl, set_up, tear_down)
-{
-    const struct {
-        struct fuse_getxattr_in in;
-        char name[32];
-    } acl = {.name = "system.posix_acl_access"}, other = {.name = "system.other"};
-
-    assert_true(greeting.flags & FUSE_POSIX_ACL);
-    set_all(OLDER);
-    assert_int_equal(hear(tell(FUSE_GETXATTR, &acl, sizeof(acl))), ENODATA);
-    assert_int_equal(hear(tell(FUSE_GETXATTR, &other, sizeof(other))), EOPNOTSUPP);
-}
-
 TEST_WITH(one_node_is_asked_for_all, set_up, tear_down)
 {
     uint32_t node = asked_now();
@@ -596,17 +581,6 @@ TEST_WITH(a_drained_node_is_left_with_the_open_files, set_up, tear_down)
     T_EVENTUALLY(done(OWN(GUEST_REOPEN)) == 1);
     assert_int_not_equal(asked_now(), node);
     assert_int_equal(done(OWN(GUEST_LEAVE)), 1);
-}
-
-TEST_WITH(but_not_for_a_node_of_an_older_release, set_up, tear_down)
-{
-    uint32_t node = asked_now();
-    set_all(OLDER);
-    set(node, DRAINED);
-    unsigned before = done(OWN(GUEST_WATCH));
-    T_EVENTUALLY(done(OWN(GUEST_WATCH)) >= before + 2 * NODES);
-    assert_int_equal(asked_now(), node);
-    assert_int_equal(done(OWN(GUEST_LEAVE)), 0);
 }
 
 TEST_WITH(the_files_of_a_node_that_ends_wait_for_the_next_one, set_up, tear_down)
