@@ -81,7 +81,7 @@ struct vnode {
     struct vnode_locks *locks; /* fs/lock's; NULL, or one block that is freed with the vnode */
 
     bool inherited; /* from an earlier process, so it is open although `last` may be unknown */
-    struct saved_vnode_writes *record; /* NULL: nothing is saved, or it has left the table */
+    struct saved_vnode *record; /* NULL: nothing is saved, or it has left the table */
     struct saved_rollback *rollback_record;
 };
 

@@ -66,7 +66,7 @@ static inline bool data_writes_through(struct volume *v)
 /* --- vnode.c --- */
 
 /* A new vnode that takes over the record, with one reference. NULL: its inode has one already. */
-struct vnode *vnode_inherit(struct volume *v, struct saved_vnode_writes *record);
+struct vnode *vnode_inherit(struct volume *v, struct saved_vnode *record);
 /* With vnode.lock held. If no handle is left, the next open starts afresh, even while a flusher has it queued. */
 void vnode_retire_if_lost(struct vnode *vn);
 /* Takes the flush slot, in turn. -EINTR; -EIO if the file is lost. */

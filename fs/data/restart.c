@@ -13,7 +13,7 @@ void vnode_save(const struct vnode *vn)
 {
     if (!vn->record)
         return;
-    volatile struct saved_vnode *r = &vn->record->vnode;
+    volatile struct saved_vnode *r = vn->record;
     vn->record->writes = vnode_unstored(vn, UNSTORED_FLUSHING | UNSTORED_DIRTY | UNSTORED_IN_DOUBT);
     saved_order();
     r->error = vn->error;
@@ -80,7 +80,7 @@ fs_ino data_drain(struct volume *v)
     g_autoptr(GPtrArray) all = vnodes_all(v);
     for (guint i = 0; i < all->len; i++) {
         struct vnode *vn = all->pdata[i];
-        (void)!vnode_await_recovery(vn); /* the next process may be too old to finish it */
+        (void)!vnode_await_recovery(vn); /* or the next process would begin it again */
         if (inode_has_buffers(v, vn->ino))
             left = vn->ino;
     }
@@ -89,23 +89,11 @@ fs_ino data_drain(struct volume *v)
 
 /* --- restoring: no other thread uses the volume yet --- */
 
-/* A record of 0.4.0 does not say which writes were buffered, so their loss marks nothing. */
-static struct saved_vnode_writes *convert_vnode(struct volume *v, void *record)
+static struct vnode *restore_vnode(struct volume *v, struct saved_vnode *r)
 {
-    if (saved_size(record) >= sizeof(struct saved_vnode_writes))
-        return record;
-    const struct saved_vnode_writes contents = {.vnode = *(const struct saved_vnode *)record};
-    void *converted = saved_add(v->saved, SAVED_VNODE, &contents, sizeof(contents));
-    saved_remove(record);
-    return converted;
-}
-
-static struct vnode *restore_vnode(struct volume *v, struct saved_vnode_writes *record)
-{
-    const struct saved_vnode *r = &record->vnode;
-    struct vnode *vn = vnode_inherit(v, record);
+    struct vnode *vn = vnode_inherit(v, r);
     if (!vn) {
-        saved_remove(record);
+        saved_remove(r);
         return NULL;
     }
     vn->inherited = true;
@@ -117,9 +105,9 @@ static struct vnode *restore_vnode(struct volume *v, struct saved_vnode_writes *
     vn->lock_lost = r->lost && r->lock_lost;
     vn->unnamed = r->unnamed;
     vn->written_ns = r->written ? clock_wall_ns() : 0;
-    marks_committed(volume_marks(v), vn->ino, record->writes.version);
+    marks_committed(volume_marks(v), vn->ino, r->writes.version);
     if (r->buffered) {
-        vnode_lose_writes(vn, -EIO, record->writes);
+        vnode_lose_writes(vn, -EIO, r->writes);
         core_note_lost_buffer(v);
         log_limited(LOG_ERROR, "buffer lost",
                     "buffered data was lost in the crash, and the file reports EIO: "
@@ -200,7 +188,7 @@ void data_restore(struct volume *v)
     v->data->inherited =
         g_hash_table_new_full(g_int64_hash, g_int64_equal, NULL, (GDestroyNotify)file_destroy);
     for (guint i = 0; i < records->len; i++)
-        g_ptr_array_add(vnodes, restore_vnode(v, convert_vnode(v, records->pdata[i])));
+        g_ptr_array_add(vnodes, restore_vnode(v, records->pdata[i]));
     restore_each(v, SAVED_LOSS, restore_loss);
     restore_each(v, SAVED_ROLLBACK, restore_rollback);
     restore_each(v, SAVED_FILE, restore_file);

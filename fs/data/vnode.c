@@ -62,7 +62,7 @@ static void recall_loss(struct vnode *vn)
 }
 
 /* With volume.lock held. */
-static struct vnode *vnode_create(struct volume *v, fs_ino ino, struct saved_vnode_writes *record)
+static struct vnode *vnode_create(struct volume *v, fs_ino ino, struct saved_vnode *record)
 {
     struct vnode *vn = g_new0(struct vnode, 1);
     vn->v = v;
@@ -110,7 +110,7 @@ struct vnode *vnode_get(struct volume *v, fs_ino ino)
     if (vn) {
         vn->refs++;
     } else {
-        const struct saved_vnode_writes fresh = {.vnode.ino = ino};
+        const struct saved_vnode fresh = {.ino = ino};
         vn = vnode_create(
             v, ino, v->saved ? saved_add(v->saved, SAVED_VNODE, &fresh, sizeof(fresh)) : NULL);
     }
@@ -118,9 +118,9 @@ struct vnode *vnode_get(struct volume *v, fs_ino ino)
     return vn;
 }
 
-struct vnode *vnode_inherit(struct volume *v, struct saved_vnode_writes *record)
+struct vnode *vnode_inherit(struct volume *v, struct saved_vnode *record)
 {
-    const fs_ino ino = record->vnode.ino;
+    const fs_ino ino = record->ino;
     pthread_mutex_lock(&v->lock);
     struct vnode *vn = vnode_peek(v, ino) ? NULL : vnode_create(v, ino, record);
     pthread_mutex_unlock(&v->lock);

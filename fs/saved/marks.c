@@ -26,8 +26,6 @@ struct marks {
 static void recount(struct marks *m)
 {
     m->count = g_hash_table_size(m->records);
-    if (m->count == 0)
-        saved_set_version(m->saved, SAVED_VERSION_OLDEST);
 }
 
 struct marks *marks_create(struct saved *saved)
@@ -94,7 +92,7 @@ static mark *lock_or_add(struct marks *m, uint64_t ino)
     struct saved_mark *r = g_hash_table_lookup(m->records, &ino);
     if (r)
         return r;
-    saved_set_version(m->saved, SAVED_VERSION_MARKS);
+    saved_raise_version(m->saved);
     r = saved_add(m->saved, SAVED_MARK, &fresh, sizeof(fresh));
     g_hash_table_add(m->records, r);
     recount(m);

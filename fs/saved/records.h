@@ -10,10 +10,9 @@
 #include "cluster/client/session_adopt.h"
 #include "fs/saved/saved.h"
 
-/* A state has the oldest version that knows all its records, so that a mount can go back to that release. */
+/* 0.7.0 gives its state version 1 while that has no SAVED_MARK. */
 #define SAVED_VERSION_OLDEST 1
-#define SAVED_VERSION_MARKS  2
-#define SAVED_VERSION        SAVED_VERSION_MARKS
+#define SAVED_VERSION        2
 
 /* X(kind, its struct, the size of that), numbered from 1. */
 #define SAVED_KINDS(X)                                                                             \
@@ -23,7 +22,7 @@
     X(SAVED_SESSION, saved_number, 8)                                                              \
     X(SAVED_LOG, saved_log, 16)                                                                    \
     X(SAVED_LOGGED_INODE, saved_number, 8)                                                         \
-    X(SAVED_VNODE, saved_vnode, 40)                                                                \
+    X(SAVED_VNODE, saved_vnode, 72)                                                                \
     X(SAVED_LOSS, saved_loss, 16)                                                                  \
     X(SAVED_ROLLBACK, saved_rollback, 168)                                                         \
     X(SAVED_FILE, saved_file, 64)                                                                  \
@@ -48,7 +47,7 @@
     X(SAVED_GUEST_FILE, saved_count, 16)                                                           \
     X(SAVED_GUEST_LOOKUPS, saved_count, 16)                                                        \
     X(SAVED_GUEST_BINDING, saved_binding, 24)                                                      \
-    X(SAVED_GUEST_WRITER, saved_writer, 32)                                                        \
+    X(SAVED_GUEST_WRITER, saved_guest_handle, 112)                                                 \
     X(SAVED_MARK, saved_mark, 56)
 
 #define SAVED_KIND_NAME(kind, type, size) kind,
@@ -109,14 +108,9 @@ struct saved_vnode {
     uint64_t ino, session, errors;
     int32_t error;
     uint8_t unsynced, lost, unnamed, written;
-    uint8_t buffered;  /* a write has returned whose data is only in memory */
-    uint8_t lock_lost; /* padding for 0.4.0 */
+    uint8_t buffered; /* a write has returned whose data is only in memory */
+    uint8_t lock_lost;
     uint8_t padding[6];
-};
-
-/* A SAVED_VNODE from version 0.5.0 on. 0.4.0 ignores the second part, which is empty after a flush. */
-struct saved_vnode_writes {
-    struct saved_vnode vnode;
     struct saved_writes writes;
 };
 
@@ -160,8 +154,8 @@ struct saved_lock_owner {
     uint64_t ino, id;
     uint64_t handle; /* 0 in a SAVED_LOCKER */
     uint8_t flock;
-    uint8_t holds_none; /* of a SAVED_LOCKER; padding for 0.4.0 */
-    uint8_t exclusive;  /* of a SAVED_LOCK_OWNER: `pid` has asked for a write lock; likewise */
+    uint8_t holds_none; /* of a SAVED_LOCKER */
+    uint8_t exclusive;  /* of a SAVED_LOCK_OWNER: `pid` has asked for a write lock */
     uint8_t padding;
     uint32_t pid;
 };
@@ -275,13 +269,13 @@ struct saved_writer {
     uint64_t unanswered;
 };
 
-/* A SAVED_GUEST_WRITER from version 0.5.0 on, which has one for each open file. 0.4.0 ignores the rest. */
+/* One for each open file. */
 struct saved_guest_handle {
     struct saved_writer writer; /* `written` is 0 if the outcome of all writes is known */
     uint64_t from, size;        /* of the other writes, as in saved_writes */
-    uint64_t described;         /* `written`, unless 0.4.0 has written since */
+    uint64_t described;         /* the last `written`; else 0.7.0 distrusts `from` and `opening` */
     uint64_t opening, losses;   /* of the last guest_file_state that applied to it; or 0 */
-    uint64_t request;           /* that has opened it; 0: 0.4.0 has served that */
+    uint64_t request;           /* that has opened it; 0: a server of 0.4.0 has done that */
     uint64_t locked;            /* when it was last granted a lock; 0: the file has none now */
     uint64_t rewrites;          /* when it has emptied the file; 0: no rollback can undo that */
     int32_t flags;
@@ -290,7 +284,7 @@ struct saved_guest_handle {
     uint8_t saw_loss;                  /* the file has lost writes since it was opened */
     uint8_t failed_write, failed_sync; /* since the last write, and without a node's reply */
     uint8_t exclusive;                 /* `pid` was granted a write lock through it */
-    /* These two are padding for 0.5.0, and are never cleared. */
+    /* These two are never cleared. */
     uint8_t reopened;  /* several nodes may have it open */
     uint8_t no_reopen; /* that has failed, or its file has lost a lock or a rewrite */
     uint32_t pid;

@@ -6,7 +6,7 @@
  * The names do not show who has renamed. Programs on several mounts claim a file by renaming it to the same free name,
  * and only one of them may succeed. So only a rename onto an existing name is recorded.
  *
- * It is the tail of a rename's SAVED_REQUEST, aligned to 8 bytes, so its layout is fixed. 0.4.0 ignores it.
+ * It is the tail of a rename's SAVED_REQUEST, aligned to 8 bytes, so its layout is fixed.
  */
 #pragma once
 

@@ -302,8 +302,10 @@ static int load_cells(struct saved *s, struct chunk *c)
             c->free = cell;
             continue;
         }
-        if (cell->size < kind_sizes[kind] || cell->size > size_max)
+        if (cell->size > size_max)
             return -ERR_CORRUPT;
+        if (cell->size < kind_sizes[kind])
+            return -ERR_FORMAT;
         if (!s->inherited[kind])
             s->inherited[kind] = g_ptr_array_new();
         g_ptr_array_add(s->inherited[kind], (char *)cell + CELL_HEAD);
@@ -349,22 +351,25 @@ int saved_open(int fd, struct saved **ret, struct errmsg *msg)
                         .lock = PTHREAD_MUTEX_INITIALIZER,
                         .chunks = g_ptr_array_new_with_free_func(chunk_destroy)};
     if (is_new)
-        *header =
-            (struct file_header){.magic = MAGIC, .version = SAVED_VERSION_OLDEST, .end = ALIGNMENT};
+        *header = (struct file_header){.magic = MAGIC, .version = SAVED_VERSION, .end = ALIGNMENT};
     else
         r = load_chunks(s, (uint64_t)st.st_size);
     if (r < 0) {
         saved_close(s);
+        if (r == -ERR_FORMAT)
+            return errmsg_set(msg, r,
+                              "the saved state is of a raftfs that is too old; restart the mount "
+                              "into 0.7.0 first, or unmount and mount again");
         return errmsg_set(msg, r, "the saved state cannot be read: %s", err_text(r));
     }
     *ret = s;
     return 0;
 }
 
-void saved_set_version(struct saved *s, unsigned version)
+void saved_raise_version(struct saved *s)
 {
     if (s)
-        s->header->version = version;
+        s->header->version = SAVED_VERSION;
 }
 
 void saved_abandon(struct saved *s)

@@ -20,8 +20,9 @@ NODISCARD int saved_check(int fd, struct errmsg *msg);
 /* An empty file becomes a new state. fd is borrowed. -ERR_FORMAT, -ERR_CORRUPT, -ERR_NO_MEMORY. */
 NODISCARD int saved_open(int fd, struct saved **ret, struct errmsg *msg);
 void saved_close(struct saved *s); /* leaves the records in the file; accepts NULL */
-/* Before the first record of a newer kind is added, and after the last is removed. One thread at a time. */
-void saved_set_version(struct saved *s, unsigned version);
+/* Before a record is added whose kind an inherited file's version may lack. saved_open leaves the version alone,
+ * because the previous program takes over again if this one fails to start. One thread at a time. */
+void saved_raise_version(struct saved *s);
 /* The records no longer describe the mount, so no process may open the file again. Accepts NULL. */
 void saved_abandon(struct saved *s);
 

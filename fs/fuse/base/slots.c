@@ -81,7 +81,7 @@ static size_t record_size(const struct fuse_in_header *h)
     return is_rename(h) ? (n + 7) / 8 * 8 + sizeof(struct rename_attempt) : n;
 }
 
-/* NULL also for a rename that 0.4.0 has read, or that was inherited in its buffer. */
+/* NULL also for a rename that was inherited in its buffer. */
 static struct rename_attempt *attempt_of(struct saved_request *record)
 {
     const size_t size = record_size(header_of(record));

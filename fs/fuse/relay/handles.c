@@ -27,24 +27,6 @@ static void insert(struct relay_unsynced *u, struct saved_guest_handle *h)
     u->lost_locks += h->lock_lost;
 }
 
-/* Version 0.4.0 does not record where it has written. */
-static struct saved_guest_handle *convert(struct saved *saved, void *record)
-{
-    struct saved_guest_handle *h = record;
-
-    if (saved_size(record) < sizeof(*h)) {
-        const struct saved_guest_handle longer = {.writer = *(const struct saved_writer *)record,
-                                                  .flags = O_RDWR};
-        h = saved_add(saved, SAVED_GUEST_WRITER, &longer, sizeof(longer));
-        saved_remove(record);
-    }
-    if (h->writer.written && h->writer.written != h->described) {
-        h->opening = h->from = 0;
-        h->size = MAX(h->size, 1);
-    }
-    return h;
-}
-
 void relay_handles_init(struct relay_unsynced *u)
 {
     g_autoptr(GPtrArray) records = saved_inherit(u->saved, SAVED_GUEST_WRITER);
@@ -53,10 +35,9 @@ void relay_handles_init(struct relay_unsynced *u)
     u->abandoned = g_hash_table_new(NULL, NULL);
     u->files = g_hash_table_new_full(g_int64_hash, g_int64_equal, file_destroy, NULL);
     for (guint i = 0; i < records->len; i++) {
-        struct saved_guest_handle *h = convert(u->saved, records->pdata[i]);
+        struct saved_guest_handle *h = records->pdata[i];
         u->clock = MAX(u->clock, MAX(h->writer.written, h->writer.unanswered));
         u->clock = MAX(u->clock, MAX(h->locked, h->rewrites));
-        relay_handle_remove(u, h->writer.handle); /* a kill during the conversion leaves two */
         insert(u, h);
     }
 }

@@ -156,6 +156,22 @@ TEST(a_later_version_is_refused)
     close(fd);
 }
 
+TEST(a_short_record_is_refused_with_advice_and_stays_for_the_program_that_wrote_it)
+{
+    const int fd = file_of_version_1();
+    const off_t size_at = FIRST_CHUNK + 13 * sizeof(uint32_t);
+    struct saved *s = NULL;
+    struct errmsg msg;
+    assert_int_equal(pwrite(fd, &(uint32_t){sizeof(struct saved_ref) - 1}, 4, size_at), 4);
+    assert_int_equal(saved_open(fd, &s, &msg), -ERR_FORMAT);
+    assert_non_null(strstr(msg.text, "unmount and mount again"));
+    assert_int_equal(pwrite(fd, &(uint32_t){sizeof(struct saved_ref)}, 4, size_at), 4);
+    s = open_state(fd);
+    assert_int_equal(((struct saved_ref *)saved_inherit_one(s, SAVED_REF))->count, 3);
+    saved_close(s);
+    close(fd);
+}
+
 TEST(with_any_bit_flipped_the_file_is_refused_or_its_records_can_be_used)
 {
     for (size_t bit = 0; bit < 8 * (sizeof(header_1) + sizeof(chunk_1)); bit++) {

@@ -144,14 +144,14 @@ TEST_WITH(a_lost_write_is_not_read_as_old_data_however_often_the_mount_crashes, 
     }
 }
 
-TEST_WITH(the_state_has_the_first_version_unless_a_file_is_marked, set_up, tear_down)
+TEST_WITH(an_inherited_state_keeps_its_version_until_a_file_is_marked, set_up, tear_down)
 {
-    put(f, "new", 0);
-    assert_int_equal(state_version(), 1);
+    assert_int_equal(pwrite(state_fd, &(uint32_t){SAVED_VERSION_OLDEST}, 4, 8), 4);
     restart();
-    assert_int_equal(state_version(), SAVED_VERSION_MARKS);
-    resize(v, ino, 0);
-    assert_int_equal(state_version(), 1);
+    put(f, "new", 0);
+    assert_int_equal(state_version(), SAVED_VERSION_OLDEST);
+    restart();
+    assert_int_equal(state_version(), SAVED_VERSION);
 }
 
 TEST_WITH(a_lock_is_recovered_if_the_session_times_out_between_two_processes, set_up, tear_down)
