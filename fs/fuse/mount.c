@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <errno.h>
 #include <fcntl.h>
-#include <mntent.h>
+#include <libmount/libmount.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdio.h>
@@ -25,21 +25,19 @@ bool mount_covers(const char *dir, const char *path)
     return strncmp(path, dir, n) == 0 && (path[n] == '/' || path[n] == '\0');
 }
 
-/* Of the mounts at `path`, or (below) of those that it may lie on, the one on top: is it a raftfs?
- * The table names mounts with blanks and the like escaped; getmntent_r knows that. */
+/* Of the mounts at `path`, or (below) of those that it may lie on, the one on top: is it a raftfs? */
 static bool is_raftfs(const char *path, bool below)
 {
-    struct mntent m;
-    char line[9 * PATH_MAX]; /* two paths, in which an escaped byte takes four */
-    bool found = false;
-    FILE *f = setmntent("/proc/self/mounts", "re");
+    struct libmnt_table *table = mnt_new_table_from_file("/proc/self/mountinfo");
+    struct libmnt_iter *it = mnt_new_iter(MNT_ITER_BACKWARD); /* a later one is on top */
+    struct libmnt_fs *fs, *top = NULL;
 
-    if (!f)
-        return false;
-    while (getmntent_r(f, &m, line, sizeof(line)))
-        if (below ? mount_covers(m.mnt_dir, path) : strcmp(m.mnt_dir, path) == 0)
-            found = strcmp(m.mnt_type, "fuse.raftfs") == 0; /* a later one is on top */
-    (void)endmntent(f);
+    while (!top && table && it && mnt_table_next_fs(table, it, &fs) == 0)
+        if (below ? mount_covers(mnt_fs_get_target(fs), path) : mnt_fs_streq_target(fs, path))
+            top = fs;
+    const bool found = top && mnt_fs_match_fstype(top, "fuse.raftfs");
+    mnt_free_iter(it);
+    mnt_unref_table(table);
     return found;
 }
 
