@@ -21,6 +21,7 @@
 #include "cluster/base/program.h"
 #include "cluster/setup/cluster_init.h"
 #include "cluster/survey/members.h"
+#include "cluster/survey/records.h"
 #include "fs/fuse/embedded.h"
 
 #define LOCK_WAIT_MS    15000 /* the mount before may still be stopping its raftfsd */
@@ -348,13 +349,24 @@ static void evict(struct client *c, uint64_t session)
     buf_unref(reply);
 }
 
-/* The node announces a new level unasked. */
+static bool level_may_rise(struct client *c, uint64_t until_ns)
+{
+    struct arena a CLEANUP(arena_finish) = {0};
+    struct msg_record_list_reply records;
+    struct errmsg msg;
+
+    return client_level(c) < LEVEL_NEWEST &&
+           record_list_ask_leader(c, until_ns, &a, &records, &msg) == 0 &&
+           !record_list_find(&records, LEVEL_HOLD_RECORD);
+}
+
+/* A node announces a new level ahead of its next answer. */
 void embedded_await_level(struct client *c)
 {
-    int64_t until_us = g_get_monotonic_time() + LEVEL_MS * 1000;
+    const uint64_t until_ns = clock_deadline(LEVEL_MS);
 
-    while (client_level(c) == LEVEL_1 && g_get_monotonic_time() < until_us)
-        g_usleep(10 * 1000);
+    while (clock_mono_ns() < until_ns && level_may_rise(c, until_ns))
+        g_usleep(10 * G_TIME_SPAN_MILLISECOND);
 }
 
 void embedded_end_predecessors(struct client *c, const char *name)
@@ -363,8 +375,6 @@ void embedded_end_predecessors(struct client *c, const char *name)
     struct counter *live;
     size_t n;
 
-    if (client_level(c) < LEVEL_5) /* the nodes cannot evict yet */
-        return;
     int r = client_sessions(c, &a, &live, &n);
     if (r < 0)
         log_event(LOG_WARN, "cannot look for the session of a previous mount: %s", err_text(r));

@@ -25,8 +25,8 @@ char *embedded_conf(const char *dir);             /* the client's; g_free */
 NODISCARD int embedded_start(const char *dir, struct embedded **ret, struct errmsg *msg);
 bool embedded_is_failing(const struct embedded *e); /* a raftfsd exits again and again */
 void embedded_stop(struct embedded *e); /* SIGTERM, waits, SIGKILL after 10 s */
-/* Waits, for some seconds at most, until a new store has left its first feature level. On a busy machine
- * the first setfacl or snapshot would otherwise fail. */
+/* Waits, for some seconds at most, until a new or upgraded store has the newest feature level, unless it is held.
+ * On a busy machine the first job that needs that level would otherwise be refused. */
 void embedded_await_level(struct client *c);
 /* Ends the other sessions that have this name, which is that of c's. Only one raftfs at a time runs a store,
  * so theirs has died, and its locks and write delegations would stay for 30 s. A failure is logged. */

@@ -172,8 +172,8 @@ static int connect_volume(struct server *s, struct errmsg *msg)
     if (client_reads_only(d->client))
         client_announce(d->client);
     if (s->embedded) {
-        embedded_await_level(d->client);
         embedded_end_predecessors(d->client, client_name(d->client));
+        embedded_await_level(d->client); /* their sessions may have held it back */
     }
     d->overlays[OVERLAY_DIFFS] = snapdir_diff_overlay(d->volume);
     d->n_overlays = OVERLAY_DIFFS;
