@@ -284,7 +284,7 @@ static int exchange_back(struct vnode *vn, const struct inode *holder, struct in
     txn_same_data(&t, holder);
     txn_exchange_contents(&t, n, holder);
     txn_emptied(&t, n);  /* or a job would treat it as a log that has grown */
-    volume_freed(vn->v);       /* this transaction frees space, so it may wait for some */
+    volume_freed(vn->v); /* this transaction frees space, so it may wait for some */
     int rc = volume_run(vn->v, &t);
     if (rc)
         return rc;

@@ -56,7 +56,7 @@ struct guest {
     uint64_t heard_ns;
     struct guest_rights rights; /* of its first request, for the sweep; owns the directory */
     GHashTable *inodes;         /* struct known */
-    bool has_evictions; /* some may be pending */
+    bool has_evictions;         /* some may be pending */
     uint64_t lru_clock;         /* a clock for LRU: ticks with each use of an inode */
     GHashTable *handles;        /* struct handle */
     uint64_t last_handle;

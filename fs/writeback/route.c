@@ -2,7 +2,6 @@
 /* Decides whether a transaction is answered here, logged or sent, and gets what logging it needs. */
 #include "fs/writeback/writeback_impl.h"
 
-
 #define ROUNDS_MAX    6 /* of taking, and of fetching: then a change is sent directly */
 #define CONFLICT_NS   MILLISECONDS(200)
 #define LEASE_POLL_NS MILLISECONDS(1)

@@ -220,7 +220,8 @@ TEST(nothing_is_proved_of_appends_by_an_earlier_release)
     put(w.f, "one\n", 0);
     uint64_t first = version_of(&w);
     append_there(&w, "two\n");
-    plant_inode_field(w.b.v, w.ino, INODE_ENTRIES, 0); /* as releases before 0.4.0 may have left it */
+    plant_inode_field(w.b.v, w.ino, INODE_ENTRIES,
+                      0); /* as releases before 0.4.0 may have left it */
     append_there(&w, "three\n");
     assert_false(only_appended(&w, first));
     pair_end(&w);
