@@ -98,8 +98,8 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 trap 'exit 1' HUP INT TERM
 
-read -r version commit level <<END
-$(./raftfsd --version | sed -E 's/^raftfsd ([^ ]+) \(([^ ,]+).*, feature levels [0-9]+-([0-9]+)\)$/\1 \2 \3/')
+read -r version commit oldest level <<END
+$(./raftfsd --version | sed -E 's/^raftfsd ([^ ]+) \(([^ ,]+).*, feature levels ([0-9]+)-([0-9]+)\)$/\1 \2 \3 \4/')
 END
 name=raftfs-$version-$(uname -m)
 tree=$work/$name
@@ -121,6 +121,7 @@ build=$build
 version=$version
 arch=$(uname -m)
 glibc=$GLIBC
+oldest=$oldest
 level=$level
 packed=$(date +%s)
 openssl=$(awk '$2 == "openssl" { print $3; exit }' "$licenses/SOURCES")
