@@ -66,4 +66,11 @@ TEST(levels_that_make_no_sense_are_refused)
             fail_msg("\"%s\" was taken", bad[i]);
 }
 
+TEST(the_version_is_the_second_word_if_that_begins_with_a_digit)
+{
+    assert_true(bytes_eq(levels_version(bytes_str("raftfs 0.6.0 levels=1-9")), bytes_str("0.6.0")));
+    assert_int_equal(levels_version(bytes_str("raftfs levels=1-9")).n, 0);
+    assert_int_equal(levels_version(bytes_str("raftfs")).n, 0);
+}
+
 T_MAIN()

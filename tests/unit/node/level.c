@@ -1,15 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The cluster's feature level: when it rises, who hears of it, who is refused then. */
 #include "cluster/base/level.h"
+#include "cluster/node/member/level.h"
 #include "cluster/node/replica/group.h"
 #include "tests/unit/node/operator.h"
 
-/* A program of the first release says nothing of levels. */
+/* A program of the last release. */
 static struct test_client *old_program(struct cluster *c, unsigned id, enum role role)
 {
+    char text[LEVELS_TEXT_MAX];
     const struct net_peer peer = {.role = role, .text = "an old client"};
     const struct msg_hello hello = {
-        .protocol = HELLO_PROTOCOL, .cluster = CLUSTER_ID, .software = bytes_str("raftfs")};
+        .protocol = HELLO_PROTOCOL,
+        .cluster = CLUSTER_ID,
+        .software = levels_say(&(struct levels){LEVEL_FIRST, LEVEL_OLDEST, 0}, text)};
     struct test_client *k = client_raw(c, id, &peer);
     struct enc e = {0};
     FRAME(&e, hello, 0, &hello);
@@ -25,17 +29,18 @@ static struct test_client *old_client(struct cluster *c, unsigned id)
 static bool all_at(struct cluster *c, unsigned level)
 {
     for (unsigned i = 0; i < c->n; i++)
-        if (c->nodes[i].node && node_level(c->nodes[i].node) != level)
+        if (c->nodes[i].node && level_reported(c->nodes[i].node) != level)
             return false;
     return true;
 }
 
 static struct cluster *of_old_nodes(unsigned n)
 {
-    struct cluster *c = cluster_create(&(struct cluster_options){.n = n, .level_max = LEVEL_1});
+    struct cluster *c =
+        cluster_create(&(struct cluster_options){.n = n, .level_max = LEVEL_OLDEST});
     EVENTUALLY(c, cluster_leader(c) != 0);
     cluster_run(c, 100);
-    assert_true(all_at(c, LEVEL_1));
+    assert_true(all_at(c, LEVEL_OLDEST));
     c->options.level_max = 0;
     return c;
 }
@@ -52,7 +57,7 @@ static void stays_down(struct cluster *c)
     EVENTUALLY(c, cluster_leader(c) != 0);
     cluster_run(c, 300);
     EVENTUALLY(c, cluster_leader(c) != 0);
-    assert_true(all_at(c, LEVEL_1));
+    assert_true(all_at(c, LEVEL_OLDEST));
 }
 
 TEST(a_new_cluster_has_the_newest_level_at_once)
@@ -99,7 +104,8 @@ TEST(a_member_that_is_away_keeps_the_level_down)
 
 TEST(a_learner_that_is_older_keeps_the_level_down)
 {
-    struct cluster *c = cluster_create(&(struct cluster_options){.n = 1, .level_max = LEVEL_1});
+    struct cluster *c = of_old_nodes(1);
+    c->options.level_max = LEVEL_OLDEST;
     unsigned id = cluster_join(c);
     DONE(add(c, id));
     c->options.level_max = 0;
@@ -160,7 +166,7 @@ TEST(an_older_mount_keeps_the_level_down_until_its_session_ends)
                          0);
         cluster_run(c, SESSION_KEEPALIVE_MS / TICK_MS);
     }
-    assert_true(all_at(c, LEVEL_1));
+    assert_true(all_at(c, LEVEL_OLDEST));
     client_wait(k, CLIENT_ASK(k, session_close, &end));
     client_hang_up(k);
     EVENTUALLY(c, all_at(c, LEVEL_NEWEST));
@@ -181,7 +187,7 @@ TEST(an_older_reader_at_any_node_keeps_the_level_down_until_it_goes)
 }
 
 /* It meets nothing that goes by levels. */
-TEST(a_guest_of_any_age_stays_while_the_level_rises)
+TEST(a_guest_of_the_last_release_stays_while_the_level_rises)
 {
     struct cluster *c = of_old_nodes(3);
     for (unsigned id = 1; id <= 3; id++)
@@ -224,7 +230,6 @@ TEST(clients_that_are_connected_hear_of_the_new_level)
 TEST(an_older_program_is_refused_after_the_rise)
 {
     struct cluster *c = cluster_create(&(struct cluster_options){.n = 1});
-    struct msg_hello hello;
     EVENTUALLY(c, all_at(c, LEVEL_NEWEST));
     struct test_client *k = old_client(c, 1);
     cluster_run(c, 2);
@@ -232,9 +237,6 @@ TEST(an_older_program_is_refused_after_the_rise)
     T_CONTAINS(c->nodes[0].log->str,
                arena_printf(&c->arena, "uses feature level %d; upgrade raftfs on this machine",
                             LEVEL_NEWEST));
-    /* All that it understands at once. */
-    T_OK(dec_hello(client_told(k, MSG_hello), &c->arena, &hello));
-    assert_int_not_equal(hello.protocol, HELLO_PROTOCOL);
     cluster_destroy(c);
 }
 
@@ -242,7 +244,7 @@ TEST(an_older_node_is_refused_after_the_rise_and_takes_part_again_when_upgraded)
 {
     struct cluster *c = cluster_create(&(struct cluster_options){.n = 3});
     EVENTUALLY(c, all_at(c, LEVEL_NEWEST));
-    c->options.level_max = LEVEL_1;
+    c->options.level_max = LEVEL_OLDEST;
     unsigned id = cluster_join(c);
     DONE(add(c, id));
     cluster_run(c, 300);
@@ -275,7 +277,7 @@ TEST(the_level_rises_without_a_first_member_that_was_never_met)
     struct cluster *c = cluster_create(&(struct cluster_options){.n = 3});
     cluster_kill(c, 3);
     EVENTUALLY(c, all_at(c, LEVEL_NEWEST));
-    c->options.level_max = LEVEL_7;
+    c->options.level_max = LEVEL_OLDEST;
     cluster_start(c, 3);
     EVENTUALLY(c, cluster_logged(c, 3, "upgrade raftfs on this machine"));
     c->options.level_max = 0;
@@ -294,8 +296,9 @@ static uint64_t ask_hold(struct test_client *k, const char *value)
 
 static struct cluster *upgraded_and_held(void)
 {
-    struct cluster *c = cluster_create(&(struct cluster_options){.n = 3, .level_max = LEVEL_7});
-    EVENTUALLY(c, all_at(c, LEVEL_7));
+    struct cluster *c =
+        cluster_create(&(struct cluster_options){.n = 3, .level_max = LEVEL_OLDEST});
+    EVENTUALLY(c, all_at(c, LEVEL_OLDEST));
     struct test_client *k = client_at_leader(c, ROLE_ADMIN);
     DONE(status_of(c, client_wait(k, ask_hold(k, "yes"))));
     c->options.level_max = 0;
@@ -309,7 +312,7 @@ static struct cluster *upgraded_and_held(void)
 TEST(a_held_level_rises_only_when_the_hold_ends)
 {
     struct cluster *c = upgraded_and_held();
-    assert_true(all_at(c, LEVEL_7));
+    assert_true(all_at(c, LEVEL_OLDEST));
     struct test_client *k = client_at_leader(c, ROLE_ADMIN);
     DONE(status_of(c, client_wait(k, ask_hold(k, ""))));
     EVENTUALLY(c, all_at(c, LEVEL_NEWEST));
@@ -335,7 +338,7 @@ TEST(a_hold_counts_before_it_is_committed)
         cluster_hold_syncs(c, id, false);
     DONE(status_of(c, client_wait(k, hold)));
     cluster_run(c, 100);
-    assert_true(all_at(c, LEVEL_7));
+    assert_true(all_at(c, LEVEL_OLDEST));
     cluster_destroy(c);
 }
 
