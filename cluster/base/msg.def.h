@@ -87,8 +87,7 @@ enum hello_purpose { HELLO_MAIN = 0, HELLO_BULK = 1, HELLO_READ_ANYWHERE = 2 };
 #define SESSION_RETAINED_FIELDS(F, L) F(U64, client)
 
 /* Mounts without a session (cluster/node/read_only_mounts.h). ANNOUNCE: a read-only mount, named by a random
- * number, is there or gone; answered by STATUS. LIST: those that this node knows, guests included. No
- * feature level has these: nothing is stored, and a node that does not know them answers INVALID. */
+ * number, is there or gone; answered by STATUS. LIST: those that this node knows, guests included. */
 #define MOUNT_ANNOUNCE_FIELDS(F, L)   F(U64, mount) F(U8, gone) F(BYTES, name)
 #define MOUNT_LIST_FIELDS(F, L)       F(U8, unused)
 #define MOUNT_LIST_REPLY_FIELDS(F, L) F(U16, status) L(mount_state, all, SESSIONLESS_MAX)
@@ -199,9 +198,8 @@ enum refill_wish {
 
 /* A request of a guest's kernel, whole (fs/guest/protocol.h); mount: a random number that names the
  * mount. An empty request only says that the mount is still there. Answered by FILES_REPLY; the answer
- * is empty where the kernel wants none. No feature level has these: only a guest sends FILES, and a
- * node that does not know it refuses a guest's certificate. The exception is GUEST_SETTLE, which a node
- * forwards to the node that made the binding, and so knows it. */
+ * is empty where the kernel wants none. Only a guest sends FILES, except that a node forwards
+ * GUEST_SETTLE to the node that made the binding. */
 #define FILES_FIELDS(F, L)       F(U64, mount) F(BYTES, request)
 #define FILES_REPLY_FIELDS(F, L) F(U16, status) F(BYTES, answer)
 

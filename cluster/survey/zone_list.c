@@ -2,7 +2,6 @@
 #include "cluster/survey/zone_list.h"
 
 #include <string.h>
-#include "cluster/base/level.h"
 #include "cluster/base/placement/placement.h"
 #include "cluster/base/text/key_text.h"
 #include "cluster/survey/records.h"
@@ -21,7 +20,7 @@ void zone_list_make(const struct msg_members_reply *members,
         g_autofree char *address = g_strndup(at.n > 0 ? (const char *)at.p : "", at.n);
         zones_locate(ret, members->members[i].node, address);
     }
-    zones_join_hosts(ret, LEVEL_OLDEST);
+    zones_join_hosts(ret);
 }
 
 void zone_list_text(const struct zones *z, GString *out)

@@ -280,7 +280,7 @@ int channel_resume(struct fuse_session *session, const struct fuse_buf *request,
     const ssize_t n = capture_answer(session, request, &h, sizeof(h));
 
     long_setxattr = features & FUSE_SETXATTR_EXT;
-    /* Older versions do not record it in `features`, but they too accept it whenever it is offered. */
+    /* A mount that 0.4.0 has begun lacks it in `features`, but has accepted it if it was offered. */
     killpriv_v2 = init_flags(request) & FUSE_HANDLE_KILLPRIV_V2;
     return n < 0 ? (int)n : h.error;
 }

@@ -101,7 +101,7 @@ void zones_locate(struct zones *z, uint32_t node, const char *address)
     z->located[z->n_located++] = node;
 }
 
-void zones_join_hosts(struct zones *z, unsigned level)
+void zones_join_hosts(struct zones *z)
 {
     for (unsigned i = 0; i < z->n_located; i++)
         if (!zones_name(z, z->located[i]) && is_listed(z->hosts[i], z->names, z->n))

@@ -46,7 +46,7 @@ unsigned zones_count(const struct zones *z, const uint32_t *nodes, unsigned n);
 /* Notes the host of a node that has none in z yet. Ignores nodes beyond NODES_MAX. */
 void zones_locate(struct zones *z, uint32_t node, const char *address);
 /* Puts each node without a zone into the one that is named after its host, if that exists. */
-void zones_join_hosts(struct zones *z, unsigned level);
+void zones_join_hosts(struct zones *z);
 /* False if the host of either is unknown. */
 bool zones_same_host(const struct zones *z, uint32_t a, uint32_t b);
 unsigned zones_count_hosts(const struct zones *z);

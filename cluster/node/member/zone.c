@@ -54,5 +54,5 @@ void zone_list(struct node *n, struct zones *ret)
         zones_add(ret, id, recorded_zone(node_group(n, 0), id));
         zones_locate(ret, id, address);
     }
-    zones_join_hosts(ret, node_level(n));
+    zones_join_hosts(ret);
 }

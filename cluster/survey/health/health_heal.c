@@ -19,7 +19,7 @@ static const struct msg_node_status_reply *reply_of(const struct health_view *v,
     return NULL;
 }
 
-/* In seconds; 0: never. UNKNOWN: the node does not answer, or is older. */
+/* In seconds; 0: never. UNKNOWN: the node does not answer. */
 static uint64_t heal_after_of(const struct health_view *v, uint32_t node)
 {
     const struct msg_node_status_reply *r = reply_of(v, node);

@@ -18,7 +18,7 @@ static void judge_values(const struct health_view *v, GArray *ret)
                          setting_name(key));
 }
 
-/* 0: the node does not answer, or is older. */
+/* 0: the node does not answer. */
 static uint64_t min_uid_of(const struct status_node *n)
 {
     return n->reply ? status_counter(n->reply, "job_min_uid", 0) : 0;

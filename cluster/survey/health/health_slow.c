@@ -101,7 +101,7 @@ static void judge_part(const struct health_view *v, const struct status_node *n,
                        enum slow_part part, GArray *notices, GArray *rest)
 {
     const struct slow_verdict verdict = find_verdict(v, n, part);
-    /* For a node without a verdict, which may be idle, or of an older release. */
+    /* For a node without a verdict, which may be idle. */
     const struct slow_verdict log = {
         .part = SLOW_DISK, .own = log_us_of(n), .others = faster_log_us(v, n)};
     const bool log_is_slow = part == SLOW_DISK && logs_slowly(n);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/survey/health/health_zones.h"
 
-#include "cluster/base/level.h"
 #include "cluster/base/placement/placement.h"
 #include "cluster/survey/health/finding.h"
 #include "cluster/survey/health/unready.h"
@@ -122,7 +121,7 @@ void health_zones(const struct health_view *v, GArray *first, GArray *rest)
             findings_add(first, HEALTH_DEGRADED, "zone-pending", v->nodes[i].node,
                          "n%u is about to record its zone", v->nodes[i].node);
     const bool enough = list_zones(v, &zones);
-    if (v->members->leader != 0 && v->level->level >= LEVEL_6) /* or the zones are unknown */
+    if (v->members->leader != 0) /* or the zones are unknown */
         note_split_hosts(&zones, rest);
     if (!enough)
         return;
