@@ -319,6 +319,9 @@ uint64_t client_cluster(struct client *c);
  * never goes down. What an answer shows was written at this level, or one below that has just
  * ended. */
 unsigned client_level(const struct client *c);
+/* Nodes have named a level below LEVEL_OLDEST, and not that of a new cluster. A guest hears of a rise only when it
+ * connects again. */
+bool client_meets_old_stores(const struct client *c);
 /* Which of the groups has a shard, as far as is known: 0 to GROUPS_MAX, this client's own count and
  * not the gid. For telling what waits for the same group; asks nobody. */
 unsigned client_group(struct client *c, uint16_t shard);

@@ -404,6 +404,11 @@ static void await_level(struct client *c, uint64_t deadline_ns)
             return;
 }
 
+static bool is_above_floor(const struct client *c)
+{
+    return __atomic_load_n(&c->levels.now, __ATOMIC_RELAXED) >= LEVEL_OLDEST;
+}
+
 /* A leader below the floor (cluster/node/member/level_floor.h) serves nothing yet. A guest is not told the level. */
 static int check_floor(struct client *c, GString *why)
 {
@@ -412,10 +417,12 @@ static int check_floor(struct client *c, GString *why)
     struct msg_node_status_reply status = {0};
     struct guest_rights rights;
 
-    if (__atomic_load_n(&c->levels.now, __ATOMIC_RELAXED) >= LEVEL_OLDEST || client_guest(c, &rights))
+    if (is_above_floor(c) || client_guest(c, &rights))
         return 0;
     (void)CLIENT_QUERY(c, leader, CONNECT_MS, node_status, &(struct msg_node_status){0},
                        node_status_reply, &a, &status, NULL);
+    if (is_above_floor(c)) /* a node announces a new level ahead of its next answer */
+        return 0;
     if (status.note.n == 0)
         status.note = bytes_str(FLOOR_NOTE "for group 0");
     g_string_printf(why, "node n%u: %.*s", leader, (int)MIN(status.note.n, 400u),

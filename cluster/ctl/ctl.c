@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include "cluster/base/level.h"
 #include "cluster/base/text/command_line.h"
 #include "cluster/base/text/nearest.h"
 #include "cluster/base/net.h"
@@ -203,8 +204,12 @@ struct client *ctl_connect(struct ctl *ctl, bool probe)
         char *others = strstr(msg.text, "; node ");
         if (err != -ERR_UNREACHABLE && others)
             *others = '\0'; /* all nodes say the same, and always will */
-        (void)ctl_error("%s finds no leader: %s (raftfsctl status shows more)", ctl->conf,
-                        msg.text[0] ? msg.text : err_text(err));
+        if (strstr(msg.text, FLOOR_NOTE) || client_meets_old_stores(c))
+            (void)ctl_error("%s: the cluster does not serve this version yet: %s", ctl->conf,
+                            msg.text);
+        else
+            (void)ctl_error("%s finds no leader: %s (raftfsctl status shows more)", ctl->conf,
+                            msg.text[0] ? msg.text : err_text(err));
         return NULL;
     }
     return TAKE(c);

@@ -15,6 +15,7 @@
 #include "cluster/base/clock.h"
 #include "cluster/base/conf.h"
 #include "cluster/base/fd.h"
+#include "cluster/base/level.h"
 #include "cluster/base/log.h"
 #include "cluster/base/net.h"
 #include "cluster/base/net/refusal_mark.h"
@@ -37,7 +38,7 @@
 
 #define SILENT_MS  3000 /* then it is said what is waited for */
 #define PATIENT_MS 12000
-#define FSTAB_MS   57000 /* in all; systemd gives a mount 90 s */
+#define LONGEST_MS 57000 /* in all; systemd gives a mount 90 s */
 #define RETRY_US   200000
 #define CHECK_MS   5000
 
@@ -164,32 +165,53 @@ static int reach_same_cluster(struct server *s, unsigned ms UNUSED, struct errms
     return -ERR_UNREACHABLE;
 }
 
+struct wait {
+    uint64_t began_ms;
+    bool has_reported;
+    bool for_upgrade; /* stays set, because the other groups elect their leaders only after it */
+};
+
 /* The time for a further try to reach the cluster, or 0. A try may take twice its time. */
-static unsigned further_try_ms(const struct server *s, uint64_t began_ms)
+static unsigned further_try_ms(const struct server *s, const struct wait *w)
 {
     if (s->takes_over)
         return s->embedded && embedded_is_failing(s->embedded) ? 0 : PATIENT_MS;
-    if (!s->options.by_mount || s->embedded)
+    if (!w->for_upgrade && (!s->options.by_mount || s->embedded))
         return 0;
-    const uint64_t spent_ms = clock_mono_ms() - began_ms;
-    const unsigned ms = spent_ms < FSTAB_MS ? (unsigned)(FSTAB_MS - spent_ms) / 2 : 0;
+    const uint64_t spent_ms = clock_mono_ms() - w->began_ms;
+    const unsigned ms = spent_ms < LONGEST_MS ? (unsigned)(LONGEST_MS - spent_ms) / 2 : 0;
 
     return ms >= SILENT_MS ? MIN(ms, PATIENT_MS) : 0;
+}
+
+/* Reports the first reason, and the first that is an upgrade: nodes that have just started have no leader yet. */
+static void note_failed_try(const struct server *s, struct wait *w, const char *why)
+{
+    const bool meets_upgrade = !w->for_upgrade && strstr(why, FLOOR_NOTE);
+
+    if (w->has_reported && !meets_upgrade)
+        return;
+    w->has_reported = true;
+    w->for_upgrade = meets_upgrade;
+    log_event(LOG_WARN, "waiting for the cluster: %s", why);
+    if (!s->options.foreground && !s->takes_over)
+        (void)fprintf(stderr, "raftfs: waiting for the cluster: %s\n", why);
 }
 
 int server_reach(struct server *s, int (*reach)(struct server *s, unsigned ms, struct errmsg *msg),
                  struct errmsg *msg)
 {
-    const uint64_t began_ms = clock_mono_ms();
+    struct wait w = {.began_ms = clock_mono_ms()};
     int r = reach(s, SILENT_MS, msg);
 
     if (r == -ERR_UNREACHABLE) {
-        log_event(LOG_WARN, "waiting for the cluster: %s", msg->text);
-        if (!s->options.foreground && !s->takes_over)
-            (void)fprintf(stderr, "raftfs: waiting for the cluster: %s\n", msg->text);
-        for (unsigned ms = PATIENT_MS; ms > 0 && r == -ERR_UNREACHABLE;
-             ms = further_try_ms(s, began_ms))
+        note_failed_try(s, &w, msg->text);
+        for (unsigned ms = PATIENT_MS; ms > 0; ms = further_try_ms(s, &w)) {
             r = reach(s, ms, msg);
+            if (r != -ERR_UNREACHABLE)
+                break;
+            note_failed_try(s, &w, msg->text);
+        }
         if (r == 0 && s->takes_over)
             log_event(LOG_INFO, "the wait for the cluster is over");
     }

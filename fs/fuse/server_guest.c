@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* server_guest.c - starts, runs and quiesces the mount of a guest, which has a relay in place of a volume. */
+#include "cluster/base/level.h"
 #include "fs/fuse/relay/relay.h"
 #include "fs/fuse/server_impl.h"
 #include "fs/fuse/status/outage_log.h"
@@ -70,6 +71,9 @@ static int reach_directory(struct server *s, unsigned ms, struct errmsg *msg)
 {
     int r = relay_find(s->relay, ms, msg);
 
+    /* A guest may not ask for a node's status, so it knows no more than that. */
+    if (r == -ERR_UNREACHABLE && client_meets_old_stores(s->daemon.client))
+        return errmsg_prefix(msg, r, FLOOR_NOTE "on the nodes, where `raftfsctl health` says why");
     return r == -ERR_NOT_FOUND && s->takes_over ? 0 : r; /* the directory may come back */
 }
 
