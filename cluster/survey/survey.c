@@ -153,7 +153,7 @@ static bool survey_once(struct client *c, unsigned timeout_ms, struct survey *s)
     *s = (struct survey){.client = c};
     /* By this the client learns of nodes that joined since. Whether there is a leader is seen
      * below. */
-    (void)!client_probe(c, LEARN_MS, &msg);
+    (void)!client_find_leader(c, LEARN_MS, &msg);
     asked.n = client_nodes(c, asked.nodes, NODES_MAX);
     for (unsigned i = 0; i < asked.n; i++)
         asked.at[i] = client_node_address(c, asked.nodes[i]);

@@ -138,23 +138,20 @@ static bool has_finding(const GArray *findings, uint32_t node, const char *kind)
 /* A node's note (cluster/node/status.c) that only repeats what other findings say of all groups. */
 static bool is_said_elsewhere(const struct status_node *n)
 {
-    static const struct {
-        const char *begins;
-        bool needs_readiness;
-    } notes[] = {
-        {"no quorum:"},
-        {"no leader:"},
-        {"the new leader's"},
-        {"damaged:"},
-        {"damaged store", true},
-        {"receiving a snapshot"},
-        {"the disk is nearly full"},
-        {"the disk is full", true},
-        {"a log write has been", true},
+    static const char *const notes[] = {
+        "no quorum:",
+        "no leader:",
+        "the new leader's",
+        "damaged:",
+        "damaged store",
+        "receiving a snapshot",
+        "the disk is nearly full",
+        "the disk is full",
+        "a log write has been",
     };
     for (size_t i = 0; i < ARRAY_LEN(notes); i++)
-        if (bytes_has_prefix(n->reply->note, bytes_str(notes[i].begins)))
-            return n->readiness || !notes[i].needs_readiness;
+        if (bytes_has_prefix(n->reply->note, bytes_str(notes[i])))
+            return true;
     return false;
 }
 
@@ -232,18 +229,46 @@ static bool judge_revoked(const struct health_view *v, GArray *ret)
     return true;
 }
 
-/* No group but 0 runs below the floor, so every other finding would blame the nodes wrongly. */
+static bool waits_at_floor(const struct status_node *n)
+{
+    return n->reply && bytes_has_prefix(n->reply->note, bytes_str(FLOOR_NOTE));
+}
+
+static bool is_of_other_version(const struct status_node *n)
+{
+    return n->error == -ERR_FORMAT;
+}
+
+static void judge_unasked(const struct health_view *v, unsigned i, GArray *ret)
+{
+    const struct status_node *n = &v->nodes[i];
+    if (is_of_other_version(n))
+        findings_add(ret, HEALTH_DOWN, "other-version", n->node,
+                     "n%u cannot be asked (%s); it may well serve, as a raftfsctl of its version "
+                     "would show",
+                     n->node, v->errors[i]);
+    else if (!n->reply)
+        findings_add(ret, HEALTH_DEGRADED, "node-down", n->node, "n%u does not answer (%s)",
+                     n->node, v->errors[i]);
+}
+
+/* No group but 0 runs below the floor, and what the nodes of other versions do is unknown. So every other finding
+ * would blame the nodes wrongly. */
 static bool judge_floor(const struct health_view *v, GArray *ret)
 {
-    const guint before = ret->len;
-    for (unsigned i = 0; i < v->n && v->level->level < LEVEL_OLDEST; i++) {
+    bool is_explained = false;
+    for (unsigned i = 0; i < v->n; i++)
+        is_explained |= waits_at_floor(&v->nodes[i]) || is_of_other_version(&v->nodes[i]);
+    if (!is_explained || v->level->level >= LEVEL_OLDEST)
+        return false;
+    for (unsigned i = 0; i < v->n; i++) {
         const struct status_node *n = &v->nodes[i];
-        if (n->reply && bytes_has_prefix(n->reply->note, bytes_str(FLOOR_NOTE)))
+        if (waits_at_floor(n))
             findings_add(ret, HEALTH_DOWN, "upgrade-waits", n->node, "n%u: %.*s", n->node,
                          (int)MIN(n->reply->note.n, 400u), (const char *)n->reply->note.p);
     }
-    if (ret->len == before)
-        return false;
+    for (unsigned i = 0; i < v->n; i++)
+        judge_unasked(v, i, ret);
     health_refused_programs(v, ret);
     return true;
 }

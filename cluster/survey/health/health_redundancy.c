@@ -90,7 +90,7 @@ static bool is_heard_by_others(const struct health_view *v, uint32_t node)
 static bool is_refusal(int err)
 {
     return err == -ERR_TLS || err == -ERR_DENIED || err == -ERR_WRONG_CLUSTER ||
-           err == -ERR_FORMAT || err == -ERR_REMOVED;
+           err == -ERR_REMOVED;
 }
 
 /* --- causes ----------------------------------------------------------------------------------- */
@@ -103,6 +103,8 @@ static void judge_silent(const struct health_view *v, unsigned i, GArray *first,
     const char *advice = "start raftfsd there";
     if (is_heard_by_others(v, n->node))
         advice = "other nodes can reach it, so check the network from here, and its peer line";
+    else if (n->error == -ERR_FORMAT)
+        advice = "install the version of the other nodes there, and restart it";
     else if (is_refusal(n->error))
         advice = "check the certificates and the configuration file, here and there";
     else if (zero && redundancy_serves(v->groups, zero)) /* only then can the members change */

@@ -2,7 +2,9 @@
 /* What `health` finds in the answers of three nodes that lead and follow group 0. */
 #include "cluster/survey/health/health.h"
 
+#include "cluster/base/level.h"
 #include "cluster/survey/older_mounts.h"
+#include "cluster/survey/refused_programs.h"
 #include "tests/lib/t.h"
 
 #define HEARD_MS_MAX 3000
@@ -21,13 +23,14 @@ struct play {
     struct status_level level;
     struct member known[3];
     struct msg_members_reply reply;
+    struct refused_programs refused;
 };
 
 static void begin(struct play *p)
 {
     *p = (struct play){
         .members = {{.node = 2, .match = 50, .voter = 1}, {.node = 3, .match = 50, .voter = 1}},
-        .level = {.level = 5, .next = 5}};
+        .level = {.level = LEVEL_NEWEST, .next = LEVEL_NEWEST}};
     for (unsigned i = 0; i < 3; i++) {
         p->counters[i][0] = (struct counter){bytes_str("disk_total"), 1000};
         p->counters[i][1] = (struct counter){bytes_str("disk_room"), 500};
@@ -57,18 +60,36 @@ static void falls_silent(struct play *p, unsigned node)
         p->members[node - 2].heard_ms = 9000;
 }
 
-static void finds(struct play *p, const char *said)
+static GArray *judge(struct play *p)
 {
     struct status_groups groups;
-    g_autoptr(GArray) findings = findings_new();
-    g_autoptr(GString) out = g_string_new(NULL);
+    GArray *findings = findings_new();
     status_groups_make(&groups, p->nodes, 3, HEARD_MS_MAX);
-    health_judge(
-        &(struct health_view){p->nodes, p->errors, 3, &groups, &p->level, NOW_S, &p->reply},
-        findings);
+    health_judge(&(struct health_view){p->nodes, p->errors, 3, &groups, &p->level, NOW_S, &p->reply,
+                                       .refused_programs = &p->refused},
+                 findings);
+    status_groups_finish(&groups);
+    return findings;
+}
+
+static void finds(struct play *p, const char *said)
+{
+    g_autoptr(GArray) findings = judge(p);
+    g_autoptr(GString) out = g_string_new(NULL);
     findings_text(findings, out);
     assert_string_equal(out->str, said);
-    status_groups_finish(&groups);
+}
+
+/* kinds: each followed by its node, as in "node-down:3". */
+static void finds_kinds(struct play *p, const char *kinds)
+{
+    g_autoptr(GArray) findings = judge(p);
+    g_autoptr(GString) out = g_string_new(NULL);
+    for (guint i = 0; i < findings->len; i++) {
+        const struct finding *f = &g_array_index(findings, struct finding, i);
+        g_string_append_printf(out, "%s%s:%u", i ? " " : "", f->kind, f->node);
+    }
+    assert_string_equal(out->str, kinds);
 }
 
 TEST(a_cluster_without_findings_is_well)
@@ -191,9 +212,99 @@ TEST(a_half_done_upgrade_is_a_finding)
 {
     struct play p;
     begin(&p);
-    p.level = (struct status_level){.level = 4, .next = 5, .older = {3}, .n_older = 1};
-    finds(&p, "degraded\nan upgrade is half done: feature level 4, 5 is to come; an older raftfsd "
-              "runs on n3\n");
+    p.level = (struct status_level){.level = 10, .next = 11, .older = {3}, .n_older = 1};
+    finds(&p,
+          "degraded\nan upgrade is half done: feature level 10, 11 is to come; an older raftfsd "
+          "runs on n3\n");
+}
+
+static void begin_below_floor(struct play *p, unsigned waiting_node)
+{
+    begin(p);
+    p->level.level = LEVEL_OLDEST - 1;
+    p->replies[waiting_node - 1].note = bytes_str(FLOOR_NOTE "for somebody");
+}
+
+static void has_other_version(struct play *p, unsigned node)
+{
+    falls_silent(p, node);
+    p->nodes[node - 1].error = -ERR_FORMAT;
+    p->errors[node - 1] = "its raftfs is too old";
+}
+
+TEST(an_upgrade_that_waits_is_the_only_finding_and_means_no_service)
+{
+    struct play p;
+    begin_below_floor(&p, 1);
+    p.counters[1][1].value = 0;
+    finds(&p, "not serving\nn1: the upgrade waits for somebody\n");
+    finds_kinds(&p, "upgrade-waits:1");
+}
+
+TEST(waiting_for_health_outlasts_an_upgrade_that_waits)
+{
+    struct play p;
+    begin_below_floor(&p, 1);
+    g_autoptr(GArray) findings = judge(&p);
+    assert_true(findings_awaited(findings));
+    assert_false(findings_hopeless(findings));
+}
+
+TEST(an_upgrade_that_waits_names_silent_nodes_and_refused_programs)
+{
+    struct play p;
+    begin_below_floor(&p, 1);
+    falls_silent(&p, 3);
+    p.refused = (struct refused_programs){.all = &(struct refused_program){.level = 1}, .n = 1};
+    finds_kinds(&p, "upgrade-waits:1 node-down:3 too-old:0");
+}
+
+TEST(a_node_that_still_waits_does_not_make_an_upgraded_cluster_look_down)
+{
+    struct play p;
+    begin_below_floor(&p, 3);
+    p.level.level = LEVEL_NEWEST;
+    finds(&p, "degraded\nn3: the upgrade waits for somebody\n");
+}
+
+TEST(one_new_node_in_an_old_cluster_does_not_blame_the_others)
+{
+    struct play p;
+    begin_below_floor(&p, 3);
+    has_other_version(&p, 1);
+    has_other_version(&p, 2);
+    finds_kinds(&p, "upgrade-waits:3 other-version:1 other-version:2");
+}
+
+TEST(nodes_of_another_version_are_not_said_to_be_down)
+{
+    struct play p;
+    begin(&p);
+    p.level = (struct status_level){0};
+    for (unsigned node = 1; node <= 3; node++)
+        has_other_version(&p, node);
+    finds_kinds(&p, "other-version:1 other-version:2 other-version:3");
+}
+
+TEST(an_older_node_of_an_upgraded_cluster_is_to_be_upgraded)
+{
+    struct play p;
+    begin(&p);
+    has_other_version(&p, 3);
+    finds(&p, "degraded\n"
+              "n3 does not answer (its raftfs is too old); install the version of the other nodes "
+              "there, and restart it\n"
+              "group 0 stops if one more of its nodes fails\n");
+}
+
+TEST(a_refused_program_leaves_the_cluster_well)
+{
+    struct play p;
+    begin(&p);
+    p.refused = (struct refused_programs){.all = &(struct refused_program){.level = 1}, .n = 1};
+    finds_kinds(&p, "too-old:0");
+    g_autoptr(GArray) findings = judge(&p);
+    assert_int_equal(findings_worst(findings), HEALTH_WELL);
 }
 
 TEST(each_older_mount_is_named_once_with_the_way_to_upgrade_it)

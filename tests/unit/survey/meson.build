@@ -5,3 +5,8 @@ foreach name : ['detours', 'health', 'health_delegation', 'health_heal', 'health
       implicit_include_directories: false, dependencies: [survey_dep, t_dep]),
     suite: 'unit')
 endforeach
+test('survey_refused_programs',
+  executable('survey_refused_programs', 'refused_programs.c',
+    link_args: '-Wl,--wrap=client_query',
+    implicit_include_directories: false, dependencies: [survey_dep, t_dep]),
+  suite: 'unit')
