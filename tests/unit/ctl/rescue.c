@@ -4,6 +4,7 @@
 #include "cluster/kv/meta/snapshot_catalog.h"
 #include "cluster/kv/snapshot/marks.h"
 #include "cluster/kv/state.h"
+#include "cluster/node/member/level_floor.h"
 #include "cluster/node/replica/rebuild.h"
 #include "cluster/node/replica/table.h"
 #include "tests/unit/node/bank.h"
@@ -421,7 +422,7 @@ TEST(the_old_directory_can_still_be_started)
     struct cluster *c = cluster_create(&(struct cluster_options){.n = 1});
     struct rescue_report r;
     struct errmsg msg = {""};
-    EVENTUALLY(c, cluster_leader(c) == 1);
+    EVENTUALLY(c, cluster_leader(c) == 1 && level_floor_is_passed(c->nodes[0].node));
     put_in_each(c, "before");
     cluster_kill(c, 1);
     T_OK_MSG(rescue(c->nodes[0].dir, &id, TEST_SHARDS, t_tmpdir(), "node:1", &r, &msg), &msg);

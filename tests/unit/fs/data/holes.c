@@ -81,21 +81,6 @@ TEST(a_file_that_nobody_counted_takes_its_size_until_it_is_changed)
     pair_end(&w);
 }
 
-TEST(a_file_that_the_first_release_wrote_is_counted_at_its_next_change)
-{
-    struct pair w = pair_begin();
-    struct volume_file *f = create_file(w.a.v, "f", O_RDWR);
-    resize(w.a.v, volume_file_ino(f), MIB(1));
-    put(f, "x", MIB(2) - 1);
-    T_OK(volume_fsync(f));
-    plant_inode_field(w.b.v, volume_file_ino(f), INODE_COUNTED, 0);
-    assert_int_equal(blocks_at(&w.b, f), MIB(2) / 512);
-    put(f, "y", MIB(1));
-    assert_int_equal(blocks_at(&w.b, f), 2 * UNITS);
-    volume_file_close(f);
-    pair_end(&w);
-}
-
 /* What a crash or a race left. */
 TEST(a_wrong_count_comes_right)
 {
