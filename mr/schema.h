@@ -94,9 +94,9 @@ enum task_kind { TASK_MAP = 'm', TASK_REDUCE = 'r' };
 
 struct job_record {
     enum job_state state;
-    bool unprivileged; /* level 7: root has submitted it, but without its capabilities */
-    bool exact_tables; /* submitted at level 7 or later; otherwise see spec_use_legacy_tables */
-    bool resumed; /* level 9 (mr/resume.h); an incremental job clears it at the end of the update */
+    bool unprivileged; /* root has submitted it, but without its capabilities */
+    bool exact_tables; /* set at submission; for records without it see mr/service/legacy_tables.h */
+    bool resumed; /* mr/resume.h; an incremental job clears it at the end of the update */
     uint64_t epoch; /* the run's number: 1, 2, ..., and the stage of the job (mr/stage.h) */
     uint64_t coordinator;
     uint64_t submitted_ns, started_ns, ended_ns;

@@ -29,17 +29,14 @@ struct table_options {
     bool trims_text; /* also in records that are passed on whole */
     /* Built-ins of the previous stage wrote the rows, so nothing is cleaned up or suspected. */
     bool exact;
-    bool escaped;       /* they wrote the escapes of row_append_field */
-    bool blank_rows;    /* in a file of one column, a blank line is a row */
-    bool quotes_blank;  /* it is passed on as "", because engines skip blank lines */
-    unsigned legacy;    /* the level of spec_use_legacy_tables; 0: it does not apply */
-    bool keeps_blank;   /* a blank line is a row in any file, as below level 6 */
-    bool refuses_blank; /* a blank row is an error, because other tasks may have skipped theirs */
-    bool joins;         /* each side of a join has its own columns */
-    bool first_only;    /* the spec needs one column, so a file of blank lines has one */
-    bool selects;       /* the map is @select */
-    bool keyed;         /* a built-in takes its key from whole records */
-    bool by_position;   /* there are headers, and the spec has a column's number */
+    bool escaped;      /* they wrote the escapes of row_append_field */
+    bool blank_rows;   /* in a file of one column, a blank line is a row */
+    bool quotes_blank; /* it is passed on as "", because engines skip blank lines */
+    bool joins;        /* each side of a join has its own columns */
+    bool first_only;   /* the spec needs one column, so a file of blank lines has one */
+    bool selects;      /* the map is @select */
+    bool keyed;        /* a built-in takes its key from whole records */
+    bool by_position;  /* there are headers, and the spec has a column's number */
     /* Records must be UTF-8 and well-formed, and have as many fields as the first. CSV is not
      * checked in specs that earlier releases accepted, nor are lines without a header. */
     bool strict;

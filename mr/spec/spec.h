@@ -207,11 +207,6 @@ NODISCARD int spec_parse_stage(const char *file, const char *text, size_t n, uns
 /* The stage after `before`, or the first after NULL. */
 NODISCARD int spec_parse_next(const char *file, const char *text, size_t n,
                               const struct spec *before, struct spec **ret, struct errmsg *msg);
-/* For a run that was submitted below LEVEL_7: reads tables as older nodes do, which may run its other
- * tasks, or have made its retained outputs. */
-void spec_use_legacy_tables(struct spec *s, unsigned cluster_level);
-/* Do earlier releases disagree about its blank lines? They are rows at level 5, and skipped at level 6. */
-bool spec_blank_lines_vary(const struct spec *s);
 void spec_destroy(struct spec *s);
 DEFINE_CLEANUP(struct spec *, spec_destroy)
 

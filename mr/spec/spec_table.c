@@ -280,25 +280,6 @@ char *spec_check_table(struct spec *s, bool own_sep, const char **ret_key)
     return why ? why : check_columns(s, ret_key);
 }
 
-bool spec_blank_lines_vary(const struct spec *s)
-{
-    return s->table.syntax && s->level < LEVEL_6;
-}
-
-void spec_use_legacy_tables(struct spec *s, unsigned cluster_level)
-{
-    struct table_options *t = &s->table;
-    if (!t->syntax || s->level >= LEVEL_7)
-        return;
-    t->legacy = cluster_level;
-    t->exact = t->escaped = t->trims_text = false;
-    t->keeps_blank = spec_blank_lines_vary(s) && cluster_level < LEVEL_6;
-    /* Once the level has risen, nothing shows which release has run the other tasks. */
-    t->blank_rows = t->refuses_blank = spec_blank_lines_vary(s) && cluster_level >= LEVEL_7;
-    for (unsigned i = 0; i < t->where.n; i++)
-        t->where.conditions[i].has_offset = false;
-}
-
 void spec_print_table(const struct spec *s, GString *out)
 {
     const struct table_options *t = &s->table;

@@ -204,7 +204,7 @@ void table_begin(struct table_reader *r, const char *path, const struct selectio
     r->selection = selection;
     r->where = &r->options->where;
     r->titles = r->stats.titles;
-    r->blank = (struct blank_lines){.are_rows = r->options->keeps_blank};
+    r->blank = (struct blank_lines){0};
     r->allow_missing = r->has_header = false;
     table_expect_headings(r, NULL);
 }

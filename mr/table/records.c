@@ -393,10 +393,6 @@ static inline int take_record(struct table_reader *r, const struct raw_record *r
         return table_fail(r, msg, -ERR_FORMAT,
                           "a field begins with a quote (write format: csv; or format: tsv with "
                           "this sep, if quotes mean nothing)");
-    if (!record->text.n && r->options->refuses_blank)
-        return table_fail(r, msg, -ERR_FORMAT,
-                          "the cluster was upgraded during this job, so other tasks may have "
-                          "skipped blank rows like this one (submit it again)");
     r->stats.records++;
     int rc = check_record(r, record, msg);
     if (rc >= 0)

@@ -66,7 +66,7 @@ static bool has_space_after_each(char sep, struct bytes line)
 void text_form_examine(struct text_form *f, const struct table_options *o, struct bytes head)
 {
     f->returns = ends_lines_with_returns(o, head);
-    if (o->syntax != TABLE_CSV || o->sep == ' ' || o->trim == TRIM_NO || o->legacy)
+    if (o->syntax != TABLE_CSV || o->sep == ' ' || o->trim == TRIM_NO)
         return;
     f->dialect.spaces =
         o->trim == TRIM_YES ||

@@ -54,8 +54,7 @@ static int parse_arguments(int argc, char **argv, struct arguments *a)
         {"rank", 0, 0, G_OPTION_ARG_NONE, &a->rank, "the second step of @top", NULL},
         {"tray", 0, 0, G_OPTION_ARG_INT, &a->shm, "shared memory for the input", "FD"},
         {"local", 0, 0, G_OPTION_ARG_NONE, &a->local, "no other machine reads the output", NULL},
-        {"legacy-tables", 0, 0, G_OPTION_ARG_INT, &a->legacy_tables,
-         "read tables as older nodes do", "LEVEL"},
+        {"legacy-tables", 0, G_OPTION_FLAG_HIDDEN, G_OPTION_ARG_INT, &a->legacy_tables, NULL, NULL},
         {"raw", 0, 0, G_OPTION_ARG_NONE, &a->raw, "input is plain text", NULL},
         {"version", 0, 0, G_OPTION_ARG_NONE, &version, "print the version and exit", NULL},
         {NULL},
@@ -191,8 +190,10 @@ static int read_spec(struct task *t, const struct arguments *a)
     }
     if (rc == 0)
         rc = spec_parse_stage("spec", text, n, (unsigned)a->stage, &t->spec, &t->msg);
-    if (rc == 0 && a->legacy_tables)
-        spec_use_legacy_tables(t->spec, (unsigned)a->legacy_tables);
+    if (rc == 0 && a->legacy_tables) /* from a worker of 0.7.0 whose package was upgraded */
+        rc = errmsg_set(&t->msg, -ERR_CONFIG,
+                        "the node was upgraded, and reads tables differently from the other tasks "
+                        "of this job (restart the node, and submit the job again)");
     if (rc == 0 && a->side_files)
         use_side_files(t->spec, a->map ? &t->spec->map : &t->spec->reduce);
     if (rc == 0)

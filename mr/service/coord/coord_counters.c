@@ -93,7 +93,7 @@ static void merge_remarks(struct remarks *all, const struct state_task *tasks, u
 const char *coord_find_doubt(struct coord *c, const struct coord_job *j)
 {
     struct remarks all CLEANUP(remarks_finish) = {0};
-    /* Nodes below level 7 clear no doubts, so in their runs these are only warnings. */
+    /* Without the flag, finished tasks may have cleared no doubts, so these are only warnings. */
     if (j->rec.exact_tables)
         merge_remarks(&all, j->maps, j->rec.maps);
     const char *doubt = remarks_find_doubt(&all);

@@ -4,12 +4,14 @@
 #include "mr/resume.h"
 #include "mr/work_dir.h"
 #include "mr/service/coord/background.h"
+#include "mr/service/coord/convert_tables.h"
 #include "mr/service/coord/spares.h"
 #include "mr/service/coord/speculate.h"
 #include "mr/service/coord/incremental.h"
 #include "mr/service/coord/job_snapshot.h"
 #include "mr/service/coord/superseded_files.h"
 #include "mr/service/header_row.h"
+#include "mr/service/legacy_tables.h"
 #include "mr/stage.h"
 
 #include <errno.h>
@@ -375,6 +377,10 @@ static int job_step(struct coord *c, struct coord_job *j, uint64_t listed, bool 
                           stage_of(j->rec.epoch), &j->spec, &msg);
     if (rc < 0)
         return coord_fail(c, j, msg.text);
+    if (j->rec.state != JOB_COMMITTING && job_has_legacy_tables(&j->rec)) {
+        *ret_again = true;
+        return convert_tables(c, j);
+    }
     rc = job_snapshot_step(c, j);
     if (rc < 0)
         return rc;

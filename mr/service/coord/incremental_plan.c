@@ -98,7 +98,6 @@ struct update {
     uint32_t tasks;            /* the number of maps after the update */
     uint32_t partitions;       /* and of reduces */
     uint32_t *from;            /* each map's input in the plan, counted from 1; 0: none */
-    bool upgrades;             /* all is mapped again, with job_record.exact_tables */
     bool takes_over;           /* Tasks that run again take over finished items (inherit.h). */
     bool retries;              /* Skipped items run again. */
 };
@@ -422,7 +421,6 @@ static int begin_update(struct update *u, struct incremental *k, uint64_t began)
     k->started[0] = incremental_attempts(u->maps, (uint32_t)u->n_maps);
     k->started[1] = incremental_attempts(u->reduces, (uint32_t)u->n_reduces);
     j->rec.state = JOB_RUNNING;
-    j->rec.exact_tables |= u->upgrades;
     j->rec.maps = u->tasks;
     j->rec.reduces = u->partitions;
     j->rec.input_bytes = u->p.bytes;
@@ -456,9 +454,7 @@ static int prepare(struct update *u, struct incremental *k, const struct volume_
     u->partitions = count_reduces(u, fresh->bytes);
     if (u->partitions != u->j->rec.reduces)
         k->maps = k->n_replaced = 0;
-    u->upgrades = !u->j->rec.exact_tables && spec_blank_lines_vary(u->j->spec) &&
-                  client_level(u->c->state.client) >= LEVEL_7;
-    if (k->dropped || u->upgrades || u->partitions != u->j->rec.reduces)
+    if (k->dropped || u->partitions != u->j->rec.reduces)
         for (size_t t = 0; t < u->n_maps; t++)
             u->old[t] = BYTES_NONE;
     rc = plan_update(u, who, files, fresh);

@@ -10,9 +10,11 @@
 #include <unistd.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/fd.h"
+#include "mr/service/legacy_tables.h"
 
-#define REPORT_PAUSE_MS 200
-#define REMOVE_MS       2000
+#define REPORT_PAUSE_MS  200
+#define REMOVE_MS        2000
+#define CONVERSION_TICKS 120
 
 bool attempt_ended(const struct attempt *a)
 {
@@ -54,6 +56,17 @@ void attempt_progress(struct attempt *a, struct arena *arena, struct running_rec
 
 /* --- preparing -------------------------------------------------------------------------------- */
 
+/* Only a coordinator of 0.7.0 gives out such a task. The attempt counts as lost, so that a node of that
+ * version may get it. It waits first, or the task would be lost too often before the coordinator is upgraded. */
+static int wait_for_conversion(struct attempt *a)
+{
+    const char *why = "the job reads tables in an old way (upgrade the other nodes)";
+    service_log(a->s, LOG_WARN, "task waits job=%s reason=\"%s\"", a->job, why);
+    struct pollfd p = {a->cancel.fd, POLLIN, 0};
+    poll(&p, 1, (int)(CONVERSION_TICKS * a->s->o.tick_ms));
+    return errmsg_set(&a->msg, -ERR_BUSY, "%s", why);
+}
+
 static int attempt_load(struct attempt *a)
 {
     uint64_t version;
@@ -70,10 +83,10 @@ static int attempt_load(struct attempt *a)
         return rc;
     if (!service_starts_tasks(a->s))
         return errmsg_set(&a->msg, -ERR_BUSY, "jobs are turned off");
+    if (job_has_legacy_tables(&a->rec))
+        return wait_for_conversion(a);
     rc = spec_parse_stage("spec", (const char *)a->rec.spec.p, a->rec.spec.n, stage_of(a->epoch),
                           &a->spec, &a->msg);
-    if (rc == 0 && !a->rec.exact_tables)
-        spec_use_legacy_tables(a->spec, client_level(a->door->client));
     if (rc == 0)
         rc = service_identity(a->s, &a->rec, &a->who, &a->msg);
     if (rc < 0)

@@ -141,7 +141,7 @@ static int check_first_row(const struct tap *tap, const char *header)
     /* The input of a reduce may have a header that a map command has printed. */
     const bool copied = (tap->is_map || s->map.builtin) && begins_with_data(tap, &rows);
     const bool spelled = is_spelled_out(s, fields);
-    if (copied && numbers && !spelled && !s->table.legacy)
+    if (copied && numbers && !spelled)
         return printed_header_refuse_copied(t, rows.first);
     if (spelled && !copied && numbers < g_strv_length(fields))
         return 0;

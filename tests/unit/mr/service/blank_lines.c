@@ -6,7 +6,7 @@
 #include <bzlib.h>
 
 #define COUNT "input: /t\nreduce: @count\nreduces: 1\n"
-#define CSV   COUNT "format: csv\n" /* valid in all releases */
+#define CSV   COUNT "format: csv\n"
 #define TSV   COUNT "format: tsv\nmap: @select 1\n"
 #define KEEP  "every: 100ms\n"
 
@@ -128,41 +128,13 @@ TEST(comments_or_the_first_record_may_fill_the_head)
     rig_end(&g);
 }
 
-TEST(a_node_reads_blank_lines_as_the_older_nodes_beside_it)
-{
-    rig_begin(&g, 1);
-    fake_level(g.cluster, LEVEL_5);
-    put("\n", 2, "a,b\n");
-    assert_string_equal(run(CSV), ",2\na,1\n");
-    fake_level(g.cluster, LEVEL_6);
-    put("\n", 2, "a\n");
-    assert_string_equal(run(CSV), "a,1\n");
-    rig_end(&g);
-}
-
-TEST(a_run_that_outlasts_the_upgrade_fails_at_a_blank_row)
+TEST(blank_lines_of_csv_are_rows_only_with_one_column)
 {
     rig_begin(&g, 1);
     put("a\n", 1, "\n");
-    rig_lead(&g, 0);
-    fake_level(g.cluster, LEVEL_6);
-    T_OK(rig_submit(&g, "x", CSV));
-    fake_level(g.cluster, LEVEL_7);
-    rig_lead(&g, 1);
-    T_CONTAINS(result(), "/t:2: ");
-    T_CONTAINS(result(), "submit it again");
     assert_string_equal(run(CSV), ",1\na,1\n");
-    rig_end(&g);
-}
-
-TEST(the_first_update_after_the_upgrade_reads_all_blank_rows)
-{
-    rig_begin(&g, 1);
-    fake_level(g.cluster, LEVEL_6);
-    put("a\n\n", 100000, "");
-    assert_string_equal(run(CSV KEEP), "a,100000\n");
-    fake_level(g.cluster, LEVEL_7);
-    append_gives("\n", ",100001\na,100000\n");
+    put("\n", 2, "a,b\n");
+    assert_string_equal(run(CSV), "a,1\n");
     rig_end(&g);
 }
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* No row of a table is lost or changed between splits, stages and releases. */
+/* No row of a table is lost or changed between splits and stages. */
 #include "mr/spec/spec.h"
 #include "tests/unit/mr/rig.h"
 
@@ -60,16 +60,20 @@ TEST(selected_json_reaches_a_command_as_it_was)
     rig_end(&g);
 }
 
-TEST(a_run_reads_tables_by_the_level_of_its_submission)
+TEST(a_later_stage_reads_selected_fields_without_their_escapes)
 {
-    const char *spec = JSON "format: line to csv\nmap: @select 1\nreduce: @count\n";
     begin("{\"p\":\"C:\\\\x\"}\n");
-    fake_level(g.cluster, LEVEL_6);
-    T_OK(rig_submit(&g, "old", spec));
-    fake_level(g.cluster, LEVEL_7);
-    assert_string_equal(rig_wait(&g, "old"), "done");
-    assert_string_equal(rig_output(&g, "old"), "C:\\\\x,1\n");
-    assert_string_equal(output_of(spec), "C:\\x,1\n");
+    assert_string_equal(output_of(JSON "format: line to csv\nmap: @select 1\nreduce: @count\n"),
+                        "C:\\x,1\n");
+    rig_end(&g);
+}
+
+TEST(after_a_silent_pipe_a_column_has_its_number_as_name)
+{
+#define SILENT "input: /t\nformat: csv\nmap: sed d\nthen:\n" CSV "out-header: yes\n"
+    begin("a,1\n");
+    assert_string_equal(output_of(SILENT "map: @select 1\nreduce: @count\n"), "1,count\n");
+    T_CONTAINS(error_of(SILENT "map: @select -\nreduce: @sum 2\n"), "the total has no names");
     rig_end(&g);
 }
 

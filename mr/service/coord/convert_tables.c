@@ -1,0 +1,108 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mr/service/coord/convert_tables.h"
+
+#include "mr/service/coord/incremental.h"
+#include "mr/stage.h"
+#include "mr/work_dir.h"
+
+/* The earlier stages are planned again, since their splits may be gone. Attempt numbers then repeat, so late
+ * attempts are told from the new ones by the time of submission. */
+static int return_to_first_stage(struct coord *c, struct coord_job *j)
+{
+    j->rec.state = JOB_QUEUED;
+    j->rec.epoch = epoch_at(j->rec.epoch, 0);
+    j->rec.submitted_ns++;
+    j->rec.started_ns = 0;
+    j->rec.maps = j->rec.reduces = j->rec.n_counters = 0;
+    return coord_store(c, j);
+}
+
+/* Of a run that waits for its first plan, perhaps for the second time. */
+static int discard_stages(struct coord *c, struct coord_job *j)
+{
+    const struct volume_caller who = coord_submitter(&j->rec);
+    struct job_record last = j->rec;
+    char mark[STAGE_MARK_MAX];
+    int rc = state_delete_rows(&c->state, j->name, 't', j->version);
+    for (unsigned i = 0; i < j->spec->stages && rc == 0; i++) {
+        last.epoch = epoch_at(j->rec.epoch, i);
+        const char *skipped = arena_printf(&c->arena, "%sskipped", stage_mark(mark, last.epoch));
+        (void)!volume_unlink(c->door->volume, j->rec.dir, skipped, &who);
+    }
+    j->rec.snapshot = 0;
+    return rc < 0 ? rc : job_clean(&c->state, c->door->volume, j->name, &last);
+}
+
+/* Attempt numbers go on, so no attempt that has begun can win afterwards. A slot that takes its next task
+ * meanwhile changes a record that is stored here, too (worker/hand_over.c). */
+static int restart_tasks(struct coord *c, const struct coord_job *j, enum task_kind kind)
+{
+    struct state_task *tasks = NULL, *batch[STATE_BATCH];
+    size_t n = 0, in_batch = 0;
+    int rc = state_some_tasks(&c->state, &c->arena, j->name, j->rec.epoch, kind, 0, UINT32_MAX,
+                              &tasks, &n);
+    for (size_t i = 0; i < n && rc == 0; i++) {
+        if (tasks[i].rec.n_attempts > 0) {
+            task_restart(&tasks[i].rec);
+            batch[in_batch++] = &tasks[i];
+        }
+        if (in_batch == STATE_BATCH || (in_batch > 0 && i + 1 == n)) {
+            rc = state_put_tasks(&c->state, j->name, &j->rec, JOB_HEAD_COORD, batch, in_batch);
+            in_batch = 0;
+        }
+    }
+    return rc;
+}
+
+/* The next listing comes at once, and is compared with the task records. */
+static int ask_for_update(struct coord *c, struct coord_job *j)
+{
+    struct incremental k;
+    const int rc = incremental_load(c, j, &k);
+    k.inputs = BYTES_NONE;
+    k.next_ns = 0;
+    return rc < 0 ? rc : incremental_store(c, j, &k, false);
+}
+
+static int discard_tasks(struct coord *c, struct coord_job *j)
+{
+    int rc = restart_tasks(c, j, TASK_MAP);
+    if (rc == 0)
+        rc = restart_tasks(c, j, TASK_REDUCE);
+    return rc == 0 && incremental_has_result(j) ? ask_for_update(c, j) : rc;
+}
+
+/* The headings go in the same transaction. A late attempt cannot store them again, because it compares
+ * the head of the record, which has the flag. An incremental job keeps them: its first file may be another
+ * one by now, and the order of the columns would change. */
+static int mark_exact(struct coord *c, struct coord_job *j)
+{
+    struct txn t CLEANUP(txn_finish) = {0};
+    struct enc record CLEANUP(enc_finish) = {0};
+    const struct bytes key = key_job(&c->arena, c->state.shards, j->name);
+    j->rec.exact_tables = true;
+    enc_job_record(&record, &j->rec);
+    txn_version(&t, key, j->version);
+    txn_put(&t, key, enc_view(&record));
+    if (!incremental_has_result(j)) {
+        txn_delete(&t, key_headings(&c->arena, c->state.shards, j->name, j->rec.epoch, false));
+        txn_delete(&t, key_headings(&c->arena, c->state.shards, j->name, j->rec.epoch, true));
+    }
+    return txn_run(c->state.client, &t, c->state.patience_ms, c->state.cancel);
+}
+
+int convert_tables(struct coord *c, struct coord_job *j)
+{
+    if (stage_of(j->rec.epoch) > 0)
+        return return_to_first_stage(c, j);
+    const bool is_planned = j->rec.state == JOB_RUNNING || incremental_has_result(j);
+    int rc = is_planned ? discard_tasks(c, j) : discard_stages(c, j);
+    if (rc == -ERR_CORRUPT || rc == -ERR_FORMAT)
+        return coord_fail(c, j, "its task records are damaged");
+    if (rc == 0)
+        rc = mark_exact(c, j);
+    if (rc == 0)
+        service_log(c->s, LOG_INFO, "job reads its tables again after the upgrade name=%.*s",
+                    (int)j->name.n, (const char *)j->name.p);
+    return rc;
+}
