@@ -14,7 +14,7 @@
 /* Its name while it is rewritten. destination_check takes that for a part. */
 #define EXTRA_NEW_LIST  "part-" EXTRA_LIST
 #define EXTRA_DEPTH_MAX 40 /* directories above an extra file */
-/* Of a task and of a job, from feature level 8 on. destination_check needs 8 bytes of memory for each. */
+/* Of a task and of a job. destination_check needs 8 bytes of memory for each. */
 #define EXTRA_MAX 10000000
 
 struct destination {

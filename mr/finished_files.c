@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mr/finished_files.h"
 
-#include "cluster/base/level.h"
 #include "mr/base/compression.h"
 #include "mr/glob.h"
 
@@ -134,18 +133,10 @@ static int add_missing(struct search *s, const GArray *finished)
 {
     for (guint i = 0; i < finished->len; i++) {
         const struct finished_file *f = &g_array_index(finished, struct finished_file, i);
-        const bool can_keep = client_level(s->run->state->client) >= LEVEL_10;
-        const bool has_no_output = f->entry.id && !f->entry.printed && !f->entry.files.n;
-        if (!is_missing(s, &f->input) || (!can_keep && has_no_output))
+        if (!is_missing(s, &f->input))
             continue;
         const char *path = arena_printf(s->run->arena, "%.*s", (int)f->input.path.n,
                                         (const char *)f->input.path.p);
-        if (!can_keep)
-            return errmsg_set(
-                s->msg, -ERR_CONFIG,
-                "%s was deleted, and its results would be lost because some nodes or "
-                "mounts run an earlier release (resume after raftfsctl upgrade finish)",
-                path);
         if (!f->entry.id)
             return errmsg_set(
                 s->msg, -ERR_CONFIG,

@@ -3,21 +3,19 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include "cluster/base/level.h"
 
 static bool has_counted(const struct job_record *j, const char *name)
 {
     return counters_get(j->counters, j->n_counters, name, 0) > 0;
 }
 
-bool resume_has_work(const struct state *st, const struct job_record *j)
+bool resume_has_work(const struct job_record *j)
 {
     struct spec *spec CLEANUP(spec_destroy) = NULL;
     const bool unfinished =
         j->error.n || has_counted(j, SKIPPED_PREFIX "records") ||
         (has_counted(j, DROPPED_FILES_COUNTER) && has_counted(j, SKIPPED_PREFIX "empty-patterns"));
-    return unfinished && client_level(st->client) >= LEVEL_9 &&
-           spec_parse("spec", (const char *)j->spec.p, j->spec.n, &spec, NULL) == 0 &&
+    return unfinished && spec_parse("spec", (const char *)j->spec.p, j->spec.n, &spec, NULL) == 0 &&
            spec_is_resumable(spec);
 }
 
@@ -43,9 +41,9 @@ static const char *suggest_limit(struct arena *a, const struct job_record *j)
     return NULL;
 }
 
-void resume_advise(const struct state *st, struct arena *a, struct bytes name, struct job_record *j)
+void resume_advise(struct arena *a, struct bytes name, struct job_record *j)
 {
-    if (!resume_has_work(st, j))
+    if (!resume_has_work(j))
         return;
     const char *ctl = arena_printf(a, "jobs/%.*s/ctl", (int)name.n, (const char *)name.p);
     const char *limit = suggest_limit(a, j);

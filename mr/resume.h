@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * resume.h - which jobs can be resumed, and which result they may then replace. From feature level 9 on.
+ * resume.h - which jobs can be resumed, and which result they may then replace.
  *
  * Such a job keeps its work directory and its rows when it ends with items left to do. `resume` queues it again in the
  * same run, with job_record.resumed. The coordinator then plans and publishes it like the update of an incremental job.
@@ -21,11 +21,10 @@ static inline bool spec_is_resumable(const struct spec *s)
 
 /* True if the job is of that kind, and has failed, was killed, or has skipped items. Also if it has dropped items while
  * a pattern matched nothing, since their directory may come back. */
-bool resume_has_work(const struct state *st, const struct job_record *j);
+bool resume_has_work(const struct job_record *j);
 #define RESUME_LIMITS "timeout, memory, tries or skip-bad" /* that `resume` can set */
 /* Appends the commands to the error of a job that has just ended, if it can be resumed. */
-void resume_advise(const struct state *st, struct arena *a, struct bytes name,
-                   struct job_record *j);
+void resume_advise(struct arena *a, struct bytes name, struct job_record *j);
 
 #define RESUME_INCOMPLETE "its saved work is incomplete (submit the job again)"
 

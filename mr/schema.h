@@ -10,29 +10,29 @@
  *     'e' uid(be32)                text of a user's newest rejected submission
  *     'h' node(be32)               worker: what it is and what it runs (worker_record)
  *     'i' node(be32)               inbox: what it shall run (inbox_record)
- *     'l' name                     an active job: u32 uid (level 2; before, nothing). It may outlive
+ *     'l' name                     an active job: u32 uid, or nothing in old stores. It may outlive
  *                                  the job by a moment. The order of versions is that of launching
  *     'd' ino(be64)                directory of a job: u64 epoch, name
  *   the job's shard (hash of its name):
  *     'j' name                     job_record
  *     's' name 0 epoch(be64) kind task(be32)   splits of a map task (written once)
- *     's' name 0 epoch(be64) 'f' 0(be32)       side files (level 2, side_inputs.h), as splits
- *     's' name 0 epoch(be64) 'b' 0(be32)       bounds, if partitions are ranges (level 3)
+ *     's' name 0 epoch(be64) 'f' 0(be32)       side files (side_inputs.h), as splits
+ *     's' name 0 epoch(be64) 'b' 0(be32)       bounds, if partitions are ranges
  *     's' name 0 epoch(be64) 'v' 0(be32)       u64 time at which the result of an incremental job was
  *                                              last known to match its input
- *     's' name 0 epoch(be64) 'h' 0 or 1(be32)  headings; 1: preliminary (level 6, mr/task/builtin/headings.h)
- *     's' name 0 epoch(be64) 'o' kind(be32)    the header row of a phase (level 7, mr/service/header_row.h)
- *     's' name 0 epoch(be64) 'p' piece(be32)   where the input has its columns (level 7, mr/base/column_map.h)
+ *     's' name 0 epoch(be64) 'h' 0 or 1(be32)  headings; 1: preliminary (mr/task/builtin/headings.h)
+ *     's' name 0 epoch(be64) 'o' kind(be32)    the header row of a phase (mr/service/header_row.h)
+ *     's' name 0 epoch(be64) 'p' piece(be32)   where the input has its columns (mr/base/column_map.h)
  *     's' name 0 epoch(be64) 'M' or 'R' task(be32) attempt(be32) n(be32)
- *                                  files that an attempt has left in $MR_OUT, as splits (level 5):
+ *                                  files that an attempt has left in $MR_OUT, as splits:
  *                                  their names there, and their inodes in the work directory
  *     's' name 0 epoch(be64) 'I' task(be32) generation(be32) n(be32)
- *                                  a piece of a journal of items (level 9, mr/journal_rows.h)
+ *                                  a piece of a journal of items (mr/journal_rows.h)
  *     's' name 0 epoch(be64) 'K' 0(be32) try(be32) n(be32)
- *                                  a piece of the items that a resume carries over (level 10,
- *                                  mr/service/coord/carry_over.h)
- *     's' name 0 epoch(be64) 'd' 0(be32)       two u64: the job's results at `output` (level 9, mr/resume.h)
- *     's' name 0 0(be64) 'e' 0(be32)           the newest refusal after a run has ended (level 10): u64 epoch,
+ *                                  a piece of the items that a resume carries over
+ *                                  (mr/service/coord/carry_over.h)
+ *     's' name 0 epoch(be64) 'd' 0(be32)       two u64: the job's results at `output` (mr/resume.h)
+ *     's' name 0 0(be64) 'e' 0(be32)           the newest refusal after a run has ended: u64 epoch,
  *                                              submitted_ns and ended_ns of that run, then the reason
  *     't' name 0 epoch(be64) kind task(be32)   task_record;  kind is 'm' or 'r'
  *
@@ -64,8 +64,6 @@
 #define ATTEMPT_TEXT_MAX 1500 /* with ATTEMPTS_KEPT and STATE_BATCH within one transaction */
 #define COUNTERS_MAX     1000
 #define NEAR_MAX         8
-#define EXTRA_FILES_MAX  10000                 /* that a task may leave in $MR_OUT */
-#define EXTRA_JOB_MAX    100000                /* and all tasks of a job */
 #define HEADER_PREFIX    "raftfs\theader-" /* then a phase, and the row that its commands print */
 #define EXTRA_COUNTER    "raftfs\textra-files" /* of a task that has left some: how many */
 #define JOBS_AT_ONCE     64                    /* of one user: the coordinator looks at no others */
@@ -110,11 +108,11 @@ struct job_record {
     struct bytes error;       /* text of the error file */
     uint32_t n_counters;      /* final ones; complete when done */
     struct counter *counters; /* name: group TAB name */
-    /* With `snapshot: yes`; level 6. Both are stored only if there is a name. The number is 0 between
+    /* With `snapshot: yes`. Both are stored only if there is a name. The number is 0 between
      * the updates of an incremental job, and means nothing once the job has ended. */
     uint64_t snapshot;
     struct bytes snapshot_name;
-    /* The submitter's umask; level 7. Stored behind the two above, and only if it is not the usual one. */
+    /* The submitter's umask. Stored behind the two above, and only if it is not the usual one. */
     bool has_umask;
     uint32_t umask;
 };
@@ -142,7 +140,7 @@ enum attempt_state {
     ATTEMPT_FAILED,
     ATTEMPT_LOST,
     ATTEMPT_KILLED,
-    ATTEMPT_DEFERRED /* level 9: it leaves its failed items to another node; this is no failure of the task */
+    ATTEMPT_DEFERRED /* it leaves its failed items to another node; this is no failure of the task */
 };
 
 struct attempt_record {
@@ -176,7 +174,7 @@ struct task_record {
     struct counter *counters;
     uint32_t n_near; /* map: nodes that held most of its input when the job began; a hint */
     uint32_t near[NEAR_MAX];
-    uint64_t items; /* of `each`, as planned; level 8, and stored only if it is not 0 */
+    uint64_t items; /* of `each`, as planned; stored only if it is not 0 */
 };
 
 /* The winner, or else the first attempt since the last restart, even if it has not begun. Earlier ones are superseded. */
@@ -190,7 +188,7 @@ static inline uint32_t task_first_current(const struct task_record *t)
 struct split_record { /* a piece of a file, pinned */
     struct bytes path;
     uint64_t ino, data_version, size, start, end;
-    /* As in mr/source.h. These follow a list of splits, and only if one is not 0 (level 6). */
+    /* As in mr/source.h. These follow a list of splits, and only if one is not 0. */
     uint64_t snapshot;
     uint64_t items; /* in a plan of `each`; not stored */
 };

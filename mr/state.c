@@ -200,7 +200,7 @@ int state_some_tasks(struct state *s, struct arena *a, struct bytes name, uint64
     return rc;
 }
 
-/* Coordinators of earlier releases do not write the row; the record gives a lower bound. */
+/* A stored job may lack the row; the record gives a lower bound. */
 int state_verified(struct state *s, struct arena *a, struct bytes name, const struct job_record *j,
                    uint64_t *ret_ns)
 {

@@ -12,7 +12,7 @@
 
 #define JOURNAL_BYTES_MAX MIB(64) /* of one attempt; further items are not recorded */
 
-/* The part_version of an entry in a *checkpoint*, which an attempt stores while it runs (level 10). Its part is
+/* The part_version of an entry in a *checkpoint*, which an attempt stores while it runs. Its part is
  * unpublished, may have grown since, and may lack the end of its compressed stream. */
 #define JOURNAL_PART_OPEN UINT64_MAX
 

@@ -2,7 +2,7 @@
 /*
  * remarks.h - what a task that succeeds has to tell the user about the job. Pure.
  *
- * A remark travels as the name of a counter, `raftfs TAB KIND-TOPIC TEXT`, so nodes of any release store it.
+ * A remark travels as the name of a counter, `raftfs TAB KIND-TOPIC TEXT`.
  * A stage keeps only the first remark of each kind and topic. Texts may quote input, and are not escaped.
  */
 #pragma once

@@ -123,7 +123,7 @@ int earlier_runs_keep(struct submit *s, const struct job_record *old)
     fs_ino occupant = 0;
     int no = find_occupant(s, &occupant);
     /* Saved work goes first, because it may fill a quota or the disks. */
-    if (no == 0 && resume_has_work(&s->st, old)) {
+    if (no == 0 && resume_has_work(old)) {
         clean_old(s, old);
         volume_await_quota(s->o->v, s->o->jobs_ino, s->who->uid);
         const fs_ino before = occupant;

@@ -186,7 +186,7 @@ static int settle_progress(struct state *st, struct bytes name, const struct job
     p->map.waiting += p->map.running;
     p->reduce.waiting += p->reduce.running;
     p->map.running = p->reduce.running = 0;
-    if (!resume_has_work(st, j))
+    if (!resume_has_work(j))
         return 0;
     p->map.items_done = 0;
     return count_saved_items(st, name, j, p->maps, &p->map.items_done);
@@ -315,7 +315,7 @@ static int job_text(struct state *st, struct arena *a, enum jobs_file what, stru
 {
     struct job_progress p;
     if (what == JOBS_CTL) { /* so that cp -r and grep -r of a job's directory just work */
-        g_string_append(out, resume_has_work(st, j) ? "kill\nresume\n" : "kill\n");
+        g_string_append(out, resume_has_work(j) ? "kill\nresume\n" : "kill\n");
         return 0;
     }
     if (what == JOBS_ERROR) {
@@ -410,7 +410,7 @@ static int kill_once(struct state *st, struct bytes name, uint64_t epoch,
     j.state = JOB_KILLED;
     j.ended_ns = clock_wall_ns();
     j.error = bytes_str("killed\n");
-    resume_advise(st, &a, name, &j);
+    resume_advise(&a, name, &j);
     rc = state_put_job(st, name, &j, version);
     if (rc == 0) {
         *ret_done = true;

@@ -7,7 +7,6 @@
 
 #include <errno.h>
 #include "cluster/base/clock.h"
-#include "cluster/base/level.h"
 #include "mr/after.h"
 #include "mr/preview.h"
 
@@ -27,8 +26,6 @@ static int put_row(struct submit *s, const struct job_record *j, uint64_t versio
 {
     struct enc row CLEANUP(enc_finish) = {0};
     struct txn t CLEANUP(txn_finish) = {0};
-    if (client_level(s->st.client) < LEVEL_10)
-        return 0;
     enc_run_stamp(&row, j);
     enc_raw(&row, s->refusal.p, s->refusal.n);
     txn_version(&t, key_job(&s->arena, s->st.shards, s->name), version);

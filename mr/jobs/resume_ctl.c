@@ -6,14 +6,10 @@
 #include "mr/jobs/submit_impl.h"
 
 #include <errno.h>
-#include "cluster/base/level.h"
-#include "mr/finished_files.h"
-#include "mr/glob.h"
+#include "mr/resume.h"
 #include "mr/side_inputs.h"
 #include "mr/stage.h"
 #include "mr/work_dir.h"
-
-#define LIST_MS 600000
 
 static int check_state(struct submit *s, const struct job_record *j, const struct spec *spec)
 {
@@ -21,12 +17,9 @@ static int check_state(struct submit *s, const struct job_record *j, const struc
         return errmsg_set(
             &s->msg, -ERR_CONFIG,
             "that needs the key each, one stage and no reduce (submit the job again)");
-    if (client_level(s->st.client) < LEVEL_9)
-        return errmsg_set(&s->msg, -ERR_CONFIG,
-                          "some nodes or mounts run an earlier release (submit the job again)");
     if (!job_ended(j->state) && (j->state != JOB_QUEUED || !j->ended_ns))
         return errmsg_set(&s->msg, -ERR_BUSY, "the job is running");
-    if (!resume_has_work(&s->st, j))
+    if (!resume_has_work(j))
         return errmsg_set(&s->msg, -ERR_CONFIG, "all its items are finished (%s)",
                           spec->incremental
                               ? "submit it again to repeat them"
@@ -120,20 +113,6 @@ static int check_output(struct submit *s, const struct job_record *j, const stru
     return rc < 0 ? rc : check_privacy(s, j, &to);
 }
 
-/* A coordinator of level 9 would drop the results of deleted inputs. */
-static int check_deleted(struct submit *s, const struct job_record *j, const struct spec *spec)
-{
-    if (!spec_keeps_results(spec) || !j->started_ns || client_level(s->st.client) >= LEVEL_10)
-        return 0;
-    g_autoptr(GArray) files = g_array_new(FALSE, FALSE, sizeof(struct glob_file));
-    g_autoptr(GArray) deleted = g_array_new(FALSE, FALSE, sizeof(struct finished_file));
-    const struct glob_request q = {s->o->v, s->who, spec->inputs, LIST_MS, .all_empty = true};
-    const struct batch_run run = {&s->st, &s->arena, s->name, j->epoch};
-    struct dropped_files dropped;
-    int rc = glob_inputs(&q, &s->arena, files, &s->msg);
-    return rc < 0 ? rc : finished_files_deleted(&run, files, NULL, deleted, &dropped, &s->msg);
-}
-
 static int check_job(struct submit *s, const struct job_record *j)
 {
     struct spec *spec CLEANUP(spec_destroy) = NULL;
@@ -149,8 +128,6 @@ static int check_job(struct submit *s, const struct job_record *j)
         rc = check_side_inputs(s, j, spec);
     if (rc == 0)
         rc = check_mounted_files(s, j, spec);
-    if (rc == 0)
-        rc = check_deleted(s, j, spec);
     return rc == 0 && spec->output && job_ended(j->state) ? check_output(s, j, spec) : rc;
 }
 
@@ -166,7 +143,7 @@ static int set_limit(struct submit *s, GString *spec, const char *written, const
     return why ? errmsg_set(&s->msg, -ERR_CONFIG, "%s: %s", key, why) : 0;
 }
 
-/* They go into the text in the job's record, so they last, and nodes of all releases apply them. */
+/* They go into the text in the job's record, so they last. */
 static int set_limits(struct submit *s, struct job_record *j, const char *limits)
 {
     if (!*limits)

@@ -12,7 +12,6 @@
 #include <pwd.h>
 #include <string.h>
 #include "cluster/base/clock.h"
-#include "cluster/base/level.h"
 #include "mr/stage.h"
 
 #define RECORD_TRIES 5
@@ -194,11 +193,10 @@ static void submit_fill(struct submit *s, struct job_record *j)
 {
     j->uid = s->who->uid;
     submit_fill_groups(s, j);
-    j->unprivileged = j->uid == 0 && !capable_on_mount(s->who, CAP_DAC_OVERRIDE) &&
-                      client_level(s->st.client) >= LEVEL_7;
-    j->exact_tables = client_level(s->st.client) >= LEVEL_7;
+    j->unprivileged = j->uid == 0 && !capable_on_mount(s->who, CAP_DAC_OVERRIDE);
+    j->exact_tables = true;
     j->umask = s->umask;
-    j->has_umask = j->umask != JOB_USUAL_UMASK && client_level(s->st.client) >= LEVEL_7;
+    j->has_umask = j->umask != JOB_USUAL_UMASK;
     j->submitted_ns = clock_wall_ns();
     j->spec = s->refusal.n ? BYTES_NONE : bytes_of(s->text, s->n);
     j->error = s->refusal;
@@ -383,13 +381,12 @@ static int submit_launch(struct submit *s)
     uint8_t uid[4];
     int rc;
     put_le32(uid, s->who->uid);
-    struct bytes whose = bytes_of(uid, client_level(s->st.client) >= LEVEL_2 ? sizeof uid : 0);
     do {
         rc = state_job(&s->st, &s->arena, s->name, &j, &version);
         if (rc < 0 || j.state != JOB_SUBMITTED || j.epoch != s->run || j.uid != s->who->uid ||
             job_is_placeholder(&j))
             return rc == -ERR_NOT_FOUND ? 0 : rc;
-        rc = state_put(&s->st, key_active(&s->arena, s->name), whose);
+        rc = state_put(&s->st, key_active(&s->arena, s->name), bytes_of(uid, sizeof uid));
         j.state = JOB_QUEUED;
         if (rc == 0)
             rc = state_put_job(&s->st, s->name, &j, version);

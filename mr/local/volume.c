@@ -218,9 +218,3 @@ void volume_file_close(struct volume_file *f)
 void volume_thread_cancel(struct client_cancel *x UNUSED)
 {
 }
-
-/* There is no cluster that could be older. */
-unsigned client_level(const struct client *c UNUSED)
-{
-    return LEVEL_NEWEST;
-}

@@ -5,5 +5,5 @@
 #include <stdint.h>
 
 /* As the partition of a FETCH: asks for the digest of each section, as u64 little-endian
- * (mr/base/spill.h). Since LEVEL_5. */
+ * (mr/base/spill.h). */
 #define FETCH_DIGESTS UINT32_MAX

@@ -3,7 +3,6 @@
  * Job specs, with the patterns of @grep in them. Of each accepted one the plan is parsed again, and the
  * mount's own code renders all files of its job, from records that are made up here.
  */
-#include "cluster/base/level.h"
 #include "cluster/client/snapshots.h"
 #include "mr/jobs/jobs_impl.h"
 #include "mr/jobs/text.h"
@@ -56,11 +55,6 @@ int snapshots_list(struct client *c UNUSED, unsigned deadline_ms UNUSED,
 {
     ret->n = 0;
     return 0;
-}
-
-unsigned client_level(const struct client *c UNUSED)
-{
-    return LEVEL_NEWEST;
 }
 
 /* --- the target ------------------------------------------------------------------------------- */

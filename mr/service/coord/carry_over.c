@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mr/service/coord/carry_over.h"
 
-#include "cluster/base/level.h"
-
 #define DELETES_PER_TXN 1000
 
 static struct bytes key_of(struct coord *c, const struct coord_job *j, uint32_t try, uint32_t n)
@@ -237,8 +235,6 @@ static void enc_copy(struct enc *e, const struct carry_over *x)
 int carry_over_store(struct carry_over *x)
 {
     struct enc copy CLEANUP(enc_finish) = {0};
-    if (client_level(x->c->state.client) < LEVEL_10)
-        return 0;
     enc_copy(&copy, x);
     int rc = delete_outdated(x);
     for (size_t at = 0; at < copy.n && rc == 0; at += JOURNAL_ROW_BYTES) {

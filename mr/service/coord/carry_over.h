@@ -6,8 +6,8 @@
  * reads it.
  *
  * A new plan moves items between tasks in many transactions. If it is interrupted, an item may be in no task, and
- * nothing else remembers a deleted one. So each try first stores a copy of the items that it may move, from level 10
- * on. The next try adds that to what the tasks have. A copy is cut into rows (key_carried), and consists of:
+ * nothing else remembers a deleted one. So each try first stores a copy of the items that it may move.
+ * The next try adds that to what the tasks have. A copy is cut into rows (key_carried), and consists of:
  *
  *   u64                     job_record.started_ns; that changes when a plan is complete, which outdates the items
  *   u32 length, u64 ...     the inodes of the output files of all deleted inputs

@@ -177,11 +177,9 @@ static uint32_t claims_of(const struct coord_job *j, const struct state_task *t,
 static void job_claim(struct coord *c, struct coord_job *j)
 {
     bool mapped = all_done(j->maps, j->rec.maps);
-    /* An older coordinator would not know what to do with a second attempt. */
-    bool backup = j->spec->backup && client_level(c->state.client) >= LEVEL_3;
     struct coord_claim x = {.job = *j,
                             .priority = j->spec->priority,
-                            .tries = backup ? j->spec->tries : 0,
+                            .tries = j->spec->backup ? j->spec->tries : 0,
                             .tasks = mapped ? j->reduces : j->maps,
                             .n = mapped ? j->rec.reduces : j->rec.maps};
     x.n = claims_of(j, x.tasks, x.n);
@@ -342,7 +340,7 @@ static int job_clean_up(struct coord *c, struct coord_job *j)
     coord_untag_destination(c, j);
     incremental_remove_result(v, j->rec.dir, unfinished, &who);
     int rc = 0;
-    if (resume_has_work(&c->state, &j->rec))
+    if (resume_has_work(&j->rec))
         (void)!own_snapshot_remove(&c->state, &j->rec); /* if that fails, it expires */
     else
         rc = job_clean(&c->state, v, j->name, &j->rec);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mr/service/coord/assign.h"
 #include "mr/work_dir.h"
-#include "mr/base/compression.h"
 #include "mr/service/coord/coord_plan.h"
 #include "mr/service/coord/incremental.h"
 #include "mr/service/coord/listing_threads.h"
@@ -17,23 +16,6 @@
 #include "cluster/base/clock.h"
 
 #define DELETES_PER_TXN 1000
-
-/* Nodes of earlier releases do not unpack. */
-static int check_compressed(const struct coord *c, const struct spec *s, GArray *files,
-                            struct errmsg *msg)
-{
-    int rc = compressed_split_check(s, files, msg);
-    for (guint i = 0; rc == 0 && i < files->len; i++) {
-        const struct glob_file *f = &g_array_index(files, struct glob_file, i);
-        if (input_compression(s, bytes_str(f->path)) && client_level(c->state.client) < LEVEL_4)
-            rc = errmsg_set(
-                msg, -ERR_CONFIG,
-                "input: %s is compressed, and nodes of an earlier release cannot decompress it "
-                "(use split: file and zcat | ... in map, or upgrade them)",
-                f->path);
-    }
-    return rc;
-}
 
 size_t plan_put_task(struct txn *t, struct coord *c, struct coord_job *j,
                      const struct task_record *r)
@@ -150,14 +132,12 @@ static int delete_records(struct coord *c, struct coord_job *j, char table)
     }
 }
 
-/* Without side files no record is written, so an older node may run the job, too. If the
- * specification needed a level and was accepted, the cluster is at that level, though we may not
- * have heard of it yet. */
+/* Without side files no record is written. */
 static int put_side(struct coord *c, struct coord_job *j, const struct split_record *side)
 {
     struct txn t CLEANUP(txn_finish) = {0};
     struct enc e CLEANUP(enc_finish) = {0};
-    if (!j->spec->files->len || MAX(client_level(c->state.client), j->spec->level) < LEVEL_2)
+    if (!j->spec->files->len)
         return 0;
     enc_splits(&e, side, j->spec->files->len);
     txn_version(&t, key_job(&c->arena, c->state.shards, j->name), j->version);
@@ -235,7 +215,7 @@ static int start_job(struct coord *c, struct coord_job *j, const struct plan *p,
                      const struct search_result *found, struct bytes inputs)
 {
     unsigned reduces = count_reduces(c, j->spec, p);
-    reduces = MAX(reduces, plan_update_reduces(j->spec, p->bytes, client_level(c->state.client)));
+    reduces = MAX(reduces, plan_update_reduces(j->spec, p->bytes));
     bool check = j->spec->check;
     if (j->spec->stage > 1) /* its files may take much room; if they stay now, they go at the end */
         (void)!job_clean_stage(&c->state, c->door->volume, j->name, &j->rec, j->spec->stage - 2);
@@ -278,9 +258,6 @@ static int cut_inputs(const struct coord *c, const struct spec *s, GArray *files
         return 0;
     if (s->even_splits)
         return plan_even_maps(s, f, files->len, slots, ret);
-    /* Workers of earlier releases would split CSV at any newline. */
-    if (s->format.kind == FORMAT_CSV && MAX(client_level(c->state.client), s->level) < LEVEL_6)
-        split = 0;
     return s->incremental ? plan_stable_maps(f, files->len, split, pack, ret)
                           : plan_maps(f, files->len, split, pack, ret);
 }
@@ -359,7 +336,7 @@ int coord_plan(struct coord *c, struct coord_job *j)
     if (rc == 0 && !update)
         rc = preview_sides(j->spec, found->files, &msg);
     if (rc == 0)
-        rc = check_compressed(c, j->spec, found->files, &msg);
+        rc = compressed_split_check(j->spec, found->files, &msg);
     if (rc == 0 && carry_over_applies(j)) {
         rc = carry_over_init(&carry, c, j, found->files, &msg);
         with_deleted = *found;

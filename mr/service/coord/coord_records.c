@@ -38,7 +38,7 @@ static int fail_with(struct coord *c, struct coord_job *j, GString *text)
     j->rec.ended_ns = clock_wall_ns();
     j->rec.error = arena_copy(&c->arena, bytes_of(text->str, text->len));
     g_string_free(text, TRUE);
-    resume_advise(&c->state, &c->arena, j->name, &j->rec);
+    resume_advise(&c->arena, j->name, &j->rec);
     service_log(c->s, LOG_INFO, "job failed name=%.*s", (int)j->name.n, (const char *)j->name.p);
     return coord_store(c, j);
 }

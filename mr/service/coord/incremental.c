@@ -132,7 +132,7 @@ int incremental_fail(struct coord *c, struct coord_job *j, const char *text)
         k.results ? arena_printf(&c->arena, "%s\nThe last result stays in /jobs/%.*s/out.\n", text,
                                  (int)j->name.n, (const char *)j->name.p)
                   : arena_printf(&c->arena, "%s\nThere is no result yet.\n", text));
-    resume_advise(&c->state, &c->arena, j->name, &j->rec);
+    resume_advise(&c->arena, j->name, &j->rec);
     bool listing = j->rec.state == JOB_QUEUED;
     bool known = listing && bytes_eq(before, j->rec.error) && !j->rec.resumed;
     if (listing) { /* the inputs are unknown */

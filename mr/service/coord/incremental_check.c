@@ -88,12 +88,10 @@ int incremental_check(struct coord *c, const struct coord_job *j, struct errmsg 
     g_ptr_array_add(todo, &own);
     for (guint i = 0; i < todo->len && rc == 0; i++) {
         const struct active_job *of = todo->pdata[i];
-        /* A coordinator below that level would not leave the job's own output out of a listing. */
-        if ((i || client_level(c->state.client) < LEVEL_9) && reads_result_of(j->spec, of))
+        if (i > 0 && reads_result_of(j->spec, of))
             rc = errmsg_set(msg, -ERR_CONFIG,
-                            i ? "input: %s is also incremental and reads this job's output: both "
-                                "would run forever"
-                              : "input: %s would read its own output and run forever",
+                            "input: %s is also incremental and reads this job's output: both "
+                            "would run forever",
                             of->name);
         for (guint k = 0; k < jobs->len && rc == 0; k++) {
             struct active_job *other = &g_array_index(jobs, struct active_job, k);

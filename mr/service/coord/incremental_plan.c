@@ -433,10 +433,9 @@ static int begin_update(struct update *u, struct incremental *k, uint64_t began)
 static uint32_t count_reduces(const struct update *u, uint64_t bytes)
 {
     const struct coord_job *j = u->j;
-    unsigned level = client_level(u->c->state.client);
-    bool began_small = !plan_update_reduces(j->spec, j->rec.input_bytes, level);
+    bool began_small = !plan_update_reduces(j->spec, j->rec.input_bytes);
     return MAX((uint32_t)u->n_reduces,
-               began_small && !j->spec->each ? plan_update_reduces(j->spec, bytes, level) : 0);
+               began_small && !j->spec->each ? plan_update_reduces(j->spec, bytes) : 0);
 }
 
 /* Loads the records, and decides what each task is to map. */
@@ -445,8 +444,7 @@ static int prepare(struct update *u, struct incremental *k, const struct volume_
 {
     const struct coord_job *j = u->j;
     u->who = who;
-    u->takes_over = spec_is_resumable(j->spec) &&
-                    (j->rec.resumed || client_level(u->c->state.client) >= LEVEL_9);
+    u->takes_over = spec_is_resumable(j->spec);
     u->retries = j->spec->each && (j->rec.resumed || j->rec.error.n);
     int rc = load_tasks(u);
     if (rc < 0)

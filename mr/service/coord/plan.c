@@ -251,9 +251,9 @@ unsigned plan_command_reduces(const struct spec *s, uint64_t text, unsigned slot
     return usual == 1 || !s->auto_reduces ? usual : MAX(usual, MIN(slots, PARTITIONS_MAX));
 }
 
-unsigned plan_update_reduces(const struct spec *s, uint64_t bytes, unsigned level)
+unsigned plan_update_reduces(const struct spec *s, uint64_t bytes)
 {
-    bool ranks = s->reduce.top && MAX(level, s->level) >= LEVEL_6; /* mr/service/ranking.h */
+    bool ranks = s->reduce.top > 0; /* mr/service/ranking.h */
     bool free =
         s->incremental && spec_adds_up(s) && (!s->reduces || ranks) && !s->own_sort && !s->range;
     return free && bytes >= UPDATE_REDUCES_FROM ? UPDATE_REDUCES + ranks : 0;

@@ -69,4 +69,4 @@ unsigned plan_reduces(uint64_t text, unsigned slots);
 unsigned plan_command_reduces(const struct spec *s, uint64_t text, unsigned slots);
 /* An update rewrites the partitions of the keys that have changed, so an incremental job that
  * aggregates much input gets many. 0: the job has no such need, or wants its output in order. */
-unsigned plan_update_reduces(const struct spec *s, uint64_t bytes, unsigned level);
+unsigned plan_update_reduces(const struct spec *s, uint64_t bytes);

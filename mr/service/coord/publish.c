@@ -135,23 +135,21 @@ static int fail_delivery(struct coord *c, struct coord_job *j, const char *why)
     return incremental_has_result(j) ? incremental_published(c, j, text) : coord_fail(c, j, text);
 }
 
-static int check_count(const struct coord *c, const struct coord_job *j, struct errmsg *msg)
+static int check_count(const struct coord_job *j, struct errmsg *msg)
 {
     g_autofree struct result_files *files = result_files_of(j);
-    const unsigned level = MAX(client_level(c->state.client), j->spec->level);
-    const unsigned limit = level >= LEVEL_8 ? EXTRA_MAX : EXTRA_JOB_MAX;
-    if (files->extra <= limit)
+    if (files->extra <= EXTRA_MAX)
         return 0;
     return errmsg_set(msg, -ERR_CONFIG,
-                      "the tasks have written %llu files to MR_OUT, at most %u are allowed",
-                      (unsigned long long)files->extra, limit);
+                      "the tasks have written %llu files to MR_OUT, at most %d are allowed",
+                      (unsigned long long)files->extra, EXTRA_MAX);
 }
 
 int coord_publish(struct coord *c, struct coord_job *j)
 {
     struct errmsg msg = {0};
     bool update = incremental_replaces(j);
-    int rc = check_count(c, j, &msg);
+    int rc = check_count(j, &msg);
     if (rc < 0)
         return incremental_fail(c, j, msg.text);
     int no = coord_publish_skipped(c, j);

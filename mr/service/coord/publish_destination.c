@@ -183,7 +183,7 @@ static int stage(struct delivery *d, const struct destination *p)
 /* made: the directory that is about to be published. */
 static int check_owner(struct delivery *d, const struct destination *p, fs_ino made)
 {
-    if (!d->own && spec_is_resumable(d->j->spec) && client_level(d->c->state.client) >= LEVEL_9)
+    if (!d->own && spec_is_resumable(d->j->spec))
         return resume_note_output(&d->c->state, d->j->name, &d->j->rec, d->j->version,
                                   p->existing.ino, made);
     struct job_record now;

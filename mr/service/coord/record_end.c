@@ -35,8 +35,6 @@ uint64_t record_end_find(void *source, const struct glob_file *f, uint64_t size)
     const struct spec *s = from->spec;
     struct source input CLEANUP(source_close) = {0};
     struct volume_file *file;
-    if (client_level(volume_client(from->volume)) < LEVEL_6) /* older workers cannot cut CSV */
-        return 0;
     if (s->format.kind == FORMAT_FIXED)
         return size - size % s->format.bytes;
     if (s->format.kind == FORMAT_CSV && s->skip_bad) /* it may end inside quotes */

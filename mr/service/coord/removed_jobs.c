@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <string.h>
 #include "cluster/base/clock.h"
-#include "cluster/base/level.h"
 #include "mr/after.h"
 #include "mr/resume.h"
 #include "mr/stage.h"
@@ -102,8 +101,7 @@ static int delete_saved_work(const struct sweep *s, struct bytes name, fs_ino di
     struct job_record j;
     uint64_t version;
     int rc = state_job(&c->state, &c->arena, name, &j, &version);
-    if (rc < 0 || j.dir != dir || !j.work_dir || !job_ended(j.state) ||
-        !resume_has_work(&c->state, &j))
+    if (rc < 0 || j.dir != dir || !j.work_dir || !job_ended(j.state) || !resume_has_work(&j))
         return rc == -ERR_NOT_FOUND ? 0 : rc;
     rc = state_delete_rows(&c->state, name, 's', version);
     j.work_dir = 0;
@@ -153,7 +151,7 @@ static void sweep_page(struct sweep *s)
 void removed_jobs_sweep(struct coord *c)
 {
     struct sweep s = {c, c->door->volume};
-    if (clock_mono_ns() < c->sweep.due_ns || client_level(c->state.client) < LEVEL_7)
+    if (clock_mono_ns() < c->sweep.due_ns)
         return;
     if (c->sweep.due_ns) { /* a new coordinator has more urgent work */
         coord_be_patient(c, c->active ? c->s->o.tick_ms : c->s->o.lease_ms);

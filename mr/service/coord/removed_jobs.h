@@ -4,8 +4,7 @@
  *
  * Nothing reports an rmdir, so the coordinator goes round the rows of job directories. A job is removed when its
  * directory, its specification and its runs in /jobs/.history are gone, and no job waits for it. So files that a
- * quota counts bound the records. The next run of that name is number 1 again. That needs LEVEL_7: an older node
- * knows a run only by its name and number, and would mix up the files and attempts of the two.
+ * quota counts bound the records. The next run of that name is number 1 again.
  */
 #pragma once
 

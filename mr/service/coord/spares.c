@@ -27,11 +27,10 @@ struct spares *spares_find(struct coord *c, const struct coord_job *j)
     return s && s->coordinator == c->number && s->job_dir == j->rec.dir ? s : NULL;
 }
 
-/* A deposed coordinator of an earlier release could empty `replaced` without renaming it first. */
 void spares_begin(struct coord *c, const struct coord_job *j)
 {
     const struct spares s = {c->number, j->rec.dir};
-    if (j->spec->incremental && client_level(c->state.client) >= LEVEL_8 && !spares_find(c, j))
+    if (j->spec->incremental && !spares_find(c, j))
         g_hash_table_insert(c->spares, g_strdup(key_of(c, j->name)), g_memdup2(&s, sizeof s));
 }
 

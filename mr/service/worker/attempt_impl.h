@@ -129,8 +129,7 @@ uint64_t attempt_snapshot_of(const struct attempt *a, const struct split_record 
 int attempt_snapshot_gone(const struct split_record *s, struct errmsg *msg);
 /* True if the file still starts with the contents that the job has pinned. It may have grown.
  * If it is used `whole`, its inode must prove that; records in a longer file are taken for a log. */
-bool attempt_has_pinned(const struct attempt *a, const struct split_record *s,
-                        const struct volume_attr *now, bool whole);
+bool attempt_has_pinned(const struct split_record *s, const struct volume_attr *now, bool whole);
 
 /* hand_over.c: how a slot goes on with another task by itself. */
 struct hand_over *hand_over_create(uint32_t task, uint32_t number);

@@ -9,7 +9,6 @@
 #include <sys/statvfs.h>
 #include "cluster/activity/activity.h"
 #include "cluster/base/clock.h"
-#include "cluster/base/level.h"
 
 #define DISK_LEFT_MIN MIB(256)
 
@@ -37,19 +36,15 @@ int attempt_snapshot_gone(const struct split_record *s, struct errmsg *msg)
                       (int)s->path.n, (const char *)s->path.p);
 }
 
-bool attempt_has_pinned(const struct attempt *a, const struct split_record *s,
-                        const struct volume_attr *now, bool whole)
+bool attempt_has_pinned(const struct split_record *s, const struct volume_attr *now, bool whole)
 {
     if (now->data_version == s->data_version)
         return now->size == s->size;
     if (now->appended_since <= s->data_version && s->data_version < now->data_version)
         return now->size >= s->size;
-    /* Appends are only recorded from that level on, and not those to an empty file. */
-    if (whole && s->size && client_level(a->door->client) >= LEVEL_6)
+    if (whole && s->size) /* Appends to an empty file are not recorded. */
         return false;
-    /* Truncation is only recorded from that level on. */
-    return now->size > s->size && now->emptied <= s->data_version &&
-           client_level(a->door->client) >= LEVEL_2;
+    return now->size > s->size && now->emptied <= s->data_version;
 }
 
 void attempt_count(struct attempt *a, struct bytes name, uint64_t value, bool user)

@@ -54,7 +54,7 @@ static bool runs_command(const struct attempt *a)
 int attempt_extra_dir(struct attempt *a)
 {
     int no = 0;
-    if (!runs_command(a) || !spec_has_out_dir(a->spec) || client_level(a->door->client) < LEVEL_5)
+    if (!runs_command(a) || !spec_has_out_dir(a->spec))
         return 0;
     char *dir = g_strdup_printf("%s/%s", a->scratch, TASK_OUT_DIR);
     if (mkdir(dir, 0700) < 0 ||
@@ -213,10 +213,9 @@ static int take_file(struct extra *x, int fd, const struct stat *st, const char 
         return refuse(x, path, "has a name that is reserved for the job's own output");
     if (strlen(path) > PATH_BYTES)
         return refuse(x, path, "has too long a name");
-    const unsigned level = MAX(client_level(a->door->client), a->spec->level);
-    const unsigned limit = level >= LEVEL_8 ? EXTRA_MAX : EXTRA_FILES_MAX;
-    if (a->n_extra + x->n >= limit)
-        return attempt_failed(x->a, -ERR_TOO_BIG, "there are more than %u files in MR_OUT", limit);
+    if (a->n_extra + x->n >= EXTRA_MAX)
+        return attempt_failed(x->a, -ERR_TOO_BIG, "there are more than %d files in MR_OUT",
+                              EXTRA_MAX);
     x->bytes += (uint64_t)st->st_size;
     /* raftfs-task applies the limit to each item. */
     if (x->bytes > a->spec->disk && !(a->spec->each && a->kind == TASK_MAP))

@@ -70,7 +70,7 @@ int feed_input_error(struct feeder *f, const struct split_record *s, int no)
 static bool is_pinned(const struct feeder *f, const struct split_record *s,
                       const struct volume_attr *now)
 {
-    return attempt_has_pinned(f->a, s, now, f->a->spec->each == EACH_FILE || f->container);
+    return attempt_has_pinned(s, now, f->a->spec->each == EACH_FILE || f->container);
 }
 
 /* A file that was replaced is no deleted item: an incremental job must not publish a result without it. */

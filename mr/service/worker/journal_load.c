@@ -261,7 +261,7 @@ static int count_other_nodes(struct attempt *a, const struct task_record *t)
 
 int attempt_load_journal(struct attempt *a)
 {
-    if (!attempt_runs_items(a) || a->sampling || client_level(a->door->client) < LEVEL_9)
+    if (!attempt_runs_items(a) || a->sampling)
         return 0;
     struct journal *saved CLEANUP(journal_destroy) = journal_create();
     struct state_task t;

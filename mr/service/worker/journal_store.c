@@ -186,8 +186,8 @@ int attempt_store_checkpoint(struct attempt *a, struct bytes checkpoint, struct 
     for (struct journal_entry x; dec_journal_entry(&d, &x);)
         record_if_new(&r, x, a->journal.checkpointed++);
     a->journal.checkpoint_bytes += r.entries.n;
-    const bool stores = r.entries.n && a->journal.checkpoint_bytes <= STORED_MAX &&
-                        client_level(a->door->client) >= LEVEL_10 && output_sync(o) == 0;
+    const bool stores =
+        r.entries.n && a->journal.checkpoint_bytes <= STORED_MAX && output_sync(o) == 0;
     a->journal.saved |= stores;
     int rc = stores ? put_rows(a, enc_view(&r.entries)) : 0;
     enc_finish(&r.entries);

@@ -8,7 +8,6 @@
 #include <string.h>
 #include <sys/resource.h>
 #include <unistd.h>
-#include "cluster/base/level.h"
 #include "cluster/base/fd.h"
 #include "mr/base/spill.h"
 
@@ -95,9 +94,7 @@ static bool take_own_section(struct attempt *a, const struct msg_fetch *m, struc
     const bool exists = fd >= 0 && spill_index_read(fd, &x) == 0 && m->partition < x.partitions;
     const struct spill_section s = exists ? x.sections[m->partition] : (struct spill_section){0};
     spill_index_finish(&x);
-    /* Below that level, a rollback may have installed a raftfs-task that cannot be given map files. */
-    const bool stays = s.bytes >= IN_PLACE_MIN && a->n_map_files < map_files_max(a) &&
-                       client_level(a->door->client) >= LEVEL_10;
+    const bool stays = s.bytes >= IN_PLACE_MIN && a->n_map_files < map_files_max(a);
     if (!exists || !(stays ? check_section(a, fd, s.off, s.bytes) == 0 : copy_section(a, fd, &s, run->off)))
         return false;
     if (stays) {

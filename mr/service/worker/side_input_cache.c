@@ -37,7 +37,7 @@ static int check_side(struct attempt *a, struct volume *v, const struct split_re
     const char *path = (const char *)s->path.p;
     if (no == -ESTALE && volume_snapshot(v))
         return snapshot_gone(a, s);
-    if (no == -ENOENT || no == -ESTALE || (no == 0 && !attempt_has_pinned(a, s, ret, true))) {
+    if (no == -ENOENT || no == -ESTALE || (no == 0 && !attempt_has_pinned(s, ret, true))) {
         a->end.fatal = true;
         return attempt_failed(a, -ERR_FAILED, "files: %.*s is not what it was when the job began",
                               n, path);
@@ -204,7 +204,7 @@ int attempt_side_inputs(struct attempt *a)
         return 0;
     struct bytes key = key_side(&a->arena, a->state.shards, attempt_job(a), a->epoch);
     int rc = state_get(&a->state, &a->arena, key, &v, &version);
-    if (rc < 0 || !version) /* no record: only commands name files, and the job began at level 1 */
+    if (rc < 0 || !version) /* stored runs may lack the record; then only commands name files */
         return rc;
     rc = dec_splits(v, &a->arena, &s, &n);
     if (rc < 0 || n != a->spec->files->len)

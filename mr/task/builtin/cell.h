@@ -6,8 +6,6 @@
  *     u8 kind, 0xff, as many zeros                       CELL_EMPTY
  *     u8 kind, 0xfe, le64 count, le32 length, text       CELL_BIG
  *     u8 kind, type, le128 order, le32 length, text      the other types
- *
- * Nodes below LEVEL_7 fail on the last form, as they do on the input that leads to it.
  */
 #pragma once
 

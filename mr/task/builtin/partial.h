@@ -3,7 +3,7 @@
  * partial.h - the partial result of a reduce's aggregates for one key, as it is stored in the
  * combiner and in map output: a cell (cell.h) for each column of the result. Pure.
  *
- * A single aggregate of at most 38 digits is encoded as in aggregate.h, which all releases read.
+ * A single aggregate of at most 38 digits is encoded as in aggregate.h.
  *
  * Adding is exact, so the result does not depend on the order. Functions with `ret` replace its
  * contents. -ERR_CORRUPT: an argument is not a partial result.

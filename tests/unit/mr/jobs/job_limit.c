@@ -73,26 +73,21 @@ TEST(jobs_of_a_user_begin_in_the_order_of_their_submission_some_at_a_time)
     rig_end(&g);
 }
 
-TEST(jobs_that_an_older_mount_has_submitted_run_at_once)
+TEST(stored_jobs_that_are_listed_without_a_user_run)
 {
     struct rig g;
     char name[16];
     rig_begin(&g, 1);
-    fake_level(g.cluster, 1);
     rig_lead(&g, 0);
     rig_put(&g, "/in", "one\n");
+    struct state st;
+    struct arena a = {0};
+    T_OK(state_init(&st, g.client, NULL));
     for (unsigned i = 0; i < JOBS_AT_ONCE + 2; i++) {
         g_snprintf(name, sizeof name, "x%03u", i);
         T_OK(rig_submit(&g, name, "input: /in\nmap: cat\n"));
+        T_OK(state_put(&st, key_active(&a, bytes_str(name)), BYTES_NONE));
     }
-    struct state st;
-    struct arena a = {0};
-    struct bytes v;
-    uint64_t version;
-    T_OK(state_init(&st, g.client, NULL));
-    T_OK(state_get(&st, &a, key_active(&a, bytes_str("x000")), &v, &version));
-    assert_int_not_equal(version, 0);
-    assert_int_equal(v.n, 0);
     rig_lead(&g, 1);
     assert_string_equal(rig_wait(&g, name), "done");
     arena_finish(&a);

@@ -5,7 +5,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include "cluster/base/level.h"
 
 #define HALF    "input: /in\n"
 #define GOOD    HALF "map: cat\n"
@@ -354,18 +353,6 @@ TEST(a_typo_under_umask_077_does_not_stop_another_user_from_reading_all_outputs)
     g.who.uid++;
     T_OK(rig_submit(&g, "all", "input: /jobs/*/out/part-*\nmap: cat\n"));
     assert_string_equal(rig_wait(&g, "all"), "done");
-    rig_end(&g);
-}
-
-TEST(below_level_10_there_are_only_placeholders)
-{
-    begin();
-    fake_level(g.cluster, LEVEL_9);
-    mistype();
-    T_CONTAINS(wait_line(), FAILED REASON);
-    run();
-    mistype();
-    assert_string_equal(rig_wait(&g, "x"), "done");
     rig_end(&g);
 }
 

@@ -282,31 +282,13 @@ TEST(the_lines_of_a_deleted_list_are_dropped)
     rig_end(&b.g);
 }
 
-TEST(at_level_9_it_is_refused_only_if_results_would_be_lost)
-{
-    struct batch b;
-    g_autoptr(GString) all = begin(&b, 3);
-    fake_level(b.g.cluster, LEVEL_9);
-    batch_save(&b, "101", NULL);
-    batch_save(&b, "bad", "101\n");
-    batch_resume(&b, "done");
-    batch_save(&b, "100", NULL);
-    assert_int_equal(rig_ctl(&b.g, "x", "resume"), -EINVAL);
-    assert_true(batch_says(&b, "last-error", "upgrade finish"));
-    fake_level(b.g.cluster, LEVEL_10);
-    batch_resume(&b, "done");
-    batch_expect_output(&b, all->str);
-    rig_end(&b.g);
-}
-
-TEST(at_level_9_the_input_of_an_item_without_output_may_be_deleted)
+TEST(the_input_of_an_item_without_output_may_be_deleted)
 {
     struct batch b;
     batch_begin(&b, 1);
     batch_files(&b, 3);
     T_OK(rig_submit(&b.g, "x", FILES "input: /in\nmap: grep -qv 101 $1\n"));
     assert_string_equal(rig_wait(&b.g, "x"), "done");
-    fake_level(b.g.cluster, LEVEL_9);
     batch_save(&b, "100", NULL);
     batch_resume(&b, "done");
     rig_end(&b.g);

@@ -569,19 +569,6 @@ TEST(however_many_results_a_user_keeps_another_job_ends)
 
 /* --- loops ------------------------------------------------------------------------------------ */
 
-TEST(a_job_that_would_read_what_it_makes_is_refused_below_level_9)
-{
-    struct rig g;
-    rig_begin(&g, 1);
-    rig_mkdir(&g, "/in");
-    rig_put(&g, "/in/a", "ant\n");
-    fake_level(g.cluster, LEVEL_8);
-    T_OK(rig_submit(&g, "top", "input: /in/**/*\nmap: cat\noutput: /in/all\nevery: 100ms\n"));
-    assert_string_equal(rig_wait(&g, "top"), "failed");
-    T_CONTAINS(rig_cat(&g, "top", "error"), "would read its own output");
-    rig_end(&g);
-}
-
 TEST(two_jobs_that_would_read_each_others_results_are_refused)
 {
     struct rig g;

@@ -5,7 +5,6 @@
 
 #include <string.h>
 #include "cluster/base/clock.h"
-#include "cluster/base/level.h"
 
 #define SPEC "input: /in\nmap: cat\nthen:\nreduce: cat\n"
 
@@ -178,22 +177,6 @@ TEST(an_attempt_of_a_removed_job_stores_nothing_for_the_next_job_of_that_name)
     const struct bytes key = key_bounds(&a, st.shards, x, now.epoch);
     assert_int_equal(state_put_once(&st, x, &old, key, x), -ERR_FAILED);
     T_OK(state_put_once(&st, x, &now, key, x));
-    rig_end(&g);
-}
-
-/* An older node would take what it still has of the removed job for the next one's. */
-TEST(a_name_does_not_begin_anew_while_older_nodes_may_run)
-{
-    const uint64_t several_sweeps_ns = UINT64_C(1500000000);
-    struct rig g;
-    begin(&g);
-    fake_level(g.cluster, LEVEL_6);
-    remove_job(&g, "x");
-    for (uint64_t until = clock_mono_ns() + several_sweeps_ns; clock_mono_ns() < until;)
-        run(&g, "other");
-    assert_true(rows_of(&g, "x") > 0);
-    fake_level(g.cluster, LEVEL_7);
-    T_EVENTUALLY(rows_of(&g, "x") == 0);
     rig_end(&g);
 }
 

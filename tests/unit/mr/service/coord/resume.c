@@ -333,20 +333,6 @@ TEST(its_own_result_is_no_new_input)
     rig_end(&b.g);
 }
 
-TEST(below_level_9_nothing_is_saved)
-{
-    struct batch b;
-    batch_begin(&b, 1);
-    fake_level(b.g.cluster, LEVEL_8);
-    batch_files(&b, 2);
-    run_with_bad_item(&b, FILES SKIP, "done");
-    expect_refusal(&b, "run an earlier release");
-    T_EVENTUALLY(!rig_exists(&b.g, "/jobs/x/.work-1"));
-    fake_level(b.g.cluster, LEVEL_9);
-    expect_refusal(&b, "ended under an earlier release");
-    rig_end(&b.g);
-}
-
 struct ambush {
     struct batch *b;
     _Atomic bool done;

@@ -7,7 +7,6 @@
 #include <stdio.h>
 #include <unistd.h>
 #include "cluster/base/clock.h"
-#include "cluster/base/level.h"
 
 static struct volume_attr attr_at(struct rig *g, const char *path)
 {
@@ -141,15 +140,6 @@ TEST(a_log_that_was_also_modified_is_read_again)
     rig_lead(&g, 1);
     (void)settle(&g, 0);
     expect_result(&g, "new\t1\nodd\t1\nold\t9\nother\t1\n");
-    rig_end(&g);
-}
-
-TEST(without_the_proof_of_the_store_a_log_is_read_again)
-{
-    struct rig g;
-    begin(&g, 10, "", "reduce: @count\n");
-    fake_level(g.cluster, LEVEL_5);
-    assert_int_equal(append_cost(&g, "/in/log", "new\n"), 50);
     rig_end(&g);
 }
 

@@ -2,7 +2,6 @@
 /* Finished items are saved while their task is still running. */
 #include "tests/unit/mr/batch.h"
 
-#include "cluster/base/level.h"
 #include "mr/journal_rows.h"
 
 /* Of the first task. *ret_node runs it. */
@@ -83,21 +82,6 @@ TEST(the_status_of_a_killed_batch_counts_them_and_no_running_task)
     T_OK(rig_ctl(&b.g, "x", "kill"));
     assert_true(batch_says(&b, "status", "items     48 done 2\n"));
     assert_false(batch_says(&b, "status", "running 1"));
-    rig_end(&b.g);
-}
-
-/* Level 9 has no checkpoints, so only the heartbeats know of these items. */
-TEST(it_does_not_count_finished_items_that_were_not_saved)
-{
-    struct batch b;
-    batch_begin(&b, 1);
-    fake_level(b.g.cluster, LEVEL_9);
-    batch_files(&b, BATCH_ITEMS);
-    batch_flag(&b, "hold-102", true);
-    batch_submit(&b, "each: file\nmode: local\n");
-    T_EVENTUALLY(batch_says(&b, "status", "items     48 done 2\n"));
-    T_OK(rig_ctl(&b.g, "x", "kill"));
-    assert_true(batch_says(&b, "status", "items     48 done 0\n"));
     rig_end(&b.g);
 }
 

@@ -6,7 +6,6 @@
 #include <bzlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include "cluster/base/level.h"
 
 /* The first attempt waits for this file and fails, so the second one reads what has changed since. */
 static const char *go;
@@ -125,18 +124,6 @@ TEST(a_log_that_its_user_may_read_no_more_fails_the_job)
     T_OK(volume_setattr(g.v, find(g.v, FS_ROOT, "log"), &g.who, VOLUME_MODE, &a, &a));
     assert_string_equal(finish(&g), "failed");
     T_CONTAINS(rig_cat(&g, "x", "error"), "reading /log: Permission denied");
-    rig_end(&g);
-}
-
-TEST(a_log_that_grows_fails_the_job_while_mounts_do_not_note_that_they_empty_files)
-{
-    struct rig g;
-    begin(&g, "/log", "one\n", 4);
-    fake_level(g.cluster, LEVEL_1);
-    submit(&g, "input: /log");
-    append(&g, "log", "two\n", 4);
-    assert_string_equal(finish(&g), "failed");
-    T_CONTAINS(rig_cat(&g, "x", "error"), "input changed: /log");
     rig_end(&g);
 }
 

@@ -146,29 +146,4 @@ TEST(a_command_that_fails_for_a_path_of_the_file_system_says_what_to_write)
     rig_end(&g);
 }
 
-TEST(a_cluster_with_older_nodes_refuses_the_key_and_runs_the_rest)
-{
-    struct rig g;
-    begin(&g);
-    fake_level(g.cluster, 1);
-    assert_int_equal(rig_submit(&g, "x", "input: /in\nfiles: /s/word\nmap: cat\n"), -EINVAL);
-    T_CONTAINS(rig_cat(&g, NULL, "last-error"), "run an earlier release");
-    assert_string_equal(run(&g, "input: /in\nmap: /bin/cat\n"), "one\n");
-    rig_end(&g);
-}
-
-/* The mount heard of the level first. */
-TEST(a_coordinator_that_still_goes_by_the_old_level_brings_the_files)
-{
-    struct rig g;
-    begin(&g);
-    rig_lead(&g, 0);
-    T_OK(rig_submit(&g, "x", "input: /in\nfiles: /s/word\nmap: cat word\n"));
-    fake_level(g.cluster, 1);
-    rig_lead(&g, 1);
-    assert_string_equal(rig_wait(&g, "x"), "done");
-    assert_string_equal(rig_output(&g, "x"), "old");
-    rig_end(&g);
-}
-
 T_MAIN()
