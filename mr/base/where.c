@@ -141,7 +141,6 @@ static char *take_constant(const char **at, struct condition *c)
     const char *p = *at;
     if (*p != '"' && *p != '\'') {
         size_t date = match_prefix("\\d{4}-\\d\\d-\\d\\d (?=\\d\\d:\\d\\d)", bytes_str(p));
-        c->two_words = date > 0;
         c->constant = g_strndup(p, date + strcspn(p + date, BLANKS));
         c->numeric = number_parse(bytes_str(c->constant), '.', &c->number);
         *at += strlen(c->constant);

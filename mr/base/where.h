@@ -31,7 +31,6 @@ struct condition {
     bool null;           /* it is an unquoted null, which only JSON has */
     unsigned date_bytes; /* it begins with a date or time of this length, and is for < or > */
     bool has_offset;     /* that has an offset from UTC, so fields are compared with `time` */
-    bool two_words;      /* it is a date and a time without quotes */
     bool quoted;         /* it means exactly its bytes */
     uint8_t index;       /* in the spec */
     char *typo;          /* what is wrong with it, unless some field matches it; or NULL */

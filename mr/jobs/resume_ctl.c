@@ -160,7 +160,9 @@ static int set_limits(struct submit *s, struct job_record *j, const char *limits
         rc = set_limit(s, spec, key[0], key[1]);
     struct spec *checked CLEANUP(spec_destroy) = NULL;
     j->spec = arena_copy(&s->arena, bytes_of(spec->str, spec->len));
-    return rc < 0 ? rc : spec_parse("spec", spec->str, spec->len, &checked, &s->msg);
+    if (rc == 0)
+        rc = spec_parse("spec", spec->str, spec->len, &checked, &s->msg);
+    return rc < 0 ? rc : submit_check_level(s, "spec", checked);
 }
 
 /* The job gets no rights that its user has lost since the submission. */

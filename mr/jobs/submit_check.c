@@ -184,15 +184,15 @@ static int check_files(struct submit *s, const struct spec *spec, bool waits)
     return rc == 0 ? 0 : errmsg_set(&s->msg, rc, "%s:%u: %s", s->file, spec->input_line, why.text);
 }
 
-/* Refuses a spec that nodes of an earlier release cannot read: the job would fail there. */
-static int check_level(struct submit *s, const struct spec *spec)
+int submit_check_level(struct submit *s, const char *file, const struct spec *spec)
 {
-    if (client_level(s->st.client) >= spec->level)
+    const unsigned level = client_level(s->st.client);
+    if (level >= spec->level)
         return 0;
     return errmsg_set(&s->msg, -ERR_CONFIG,
-                      "%s: some nodes or mounts run an earlier release that cannot read this "
-                      "specification (submit it again when all are upgraded)",
-                      s->file);
+                      "%s: this needs feature level %u, and the cluster is at %u (%s; or finish "
+                      "the upgrade, see raftfs-upgrade(7))",
+                      file, spec->level, level, spec->below_level);
 }
 
 int submit_check_text(struct submit *s)
@@ -206,7 +206,7 @@ int submit_check_text(struct submit *s)
             s->file, JOB_NAME_MAX);
     int rc = spec_parse(s->file, s->text, s->n, &spec, &s->msg);
     if (rc == 0)
-        rc = check_level(s, spec);
+        rc = submit_check_level(s, s->file, spec);
     if (rc == 0 && spec->after->len)
         rc = check_after(s, spec, &waits);
     if (rc == 0)

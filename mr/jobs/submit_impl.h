@@ -51,6 +51,8 @@ bool refusal_remove_dir(struct submit *s, const struct job_record *j);
 /* submit_check.c. Can the text run? Nothing is changed. Else a code with s->msg, -ERR_CONFIG if the text is
  * to blame. */
 NODISCARD int submit_check_text(struct submit *s);
+/* -ERR_CONFIG with s->msg, which begins with `file`: some nodes might be unable to read the spec. */
+NODISCARD int submit_check_level(struct submit *s, const char *file, const struct spec *spec);
 /* The same for a job that would wait for itself: once more when its record is stored. Of two jobs that are
  * submitted at the same time at least one then sees the other. */
 NODISCARD int submit_check_circle(struct submit *s);

@@ -29,7 +29,7 @@ static struct spec *create_default(unsigned section)
 {
     struct spec *s = g_new0(struct spec, 1);
     *s = (struct spec){
-        .level = LEVEL_1,
+        .level = LEVEL_OLDEST,
         .stage = section,
         .stages = 1,
         .inputs = g_ptr_array_new_with_free_func(g_free),
@@ -73,8 +73,6 @@ static char *set_value(struct spec *s, const struct spec_key *key, const char *w
             break;
         }
     }
-    if (strcmp(value, written) != 0)
-        spec_needs(s, LEVEL_7);
     return key->set(s, value);
 }
 
@@ -94,6 +92,7 @@ static int end_stage(struct parser *p)
 static char *note_section(struct parser *p, const struct spec_key *key, const char *value)
 {
     struct section *x = &p->sections[p->spec->stages - 1];
+    p->spec->job_has_feed |= key->set == spec_set_feed;
     if (key->set != spec_set_repeat && key->set != spec_set_header)
         return NULL;
     struct spec said = {.stage = p->spec->stages - 1};
@@ -112,11 +111,8 @@ static int set_key(struct parser *p, const char *name, const char *value)
     char *why = NULL;
     g_autofree char *dashed = g_strdelimit(g_strdup(name), "_", '-');
     const struct spec_key *key = spec_find_key(dashed, &why);
-    if (strcmp(dashed, name) != 0)
-        spec_needs(p->spec, LEVEL_7);
     if (!key)
         return spec_fail_with(p, name, why);
-    spec_needs(p->spec, strcmp(name, key->name) == 0 ? key->level : MAX(key->level, LEVEL_2));
     if (key->set == spec_set_then) {
         int rc = end_stage(p);
         return rc < 0 ? rc : spec_fail_with(p, name, set_value(p->spec, key, value));
@@ -152,7 +148,7 @@ static bool is_inner_comment(const char *line)
 
 /* Appends the continuation lines that follow lines[*at], minus their common indent. Blank lines
  * inside the block stay, those after it do not. */
-static void take_continuation(struct parser *p, char **lines, unsigned *at, GString *value)
+static void take_continuation(char **lines, unsigned *at, GString *value)
 {
     unsigned end = *at + 1, last = *at;
     size_t indent = SIZE_MAX;
@@ -165,10 +161,8 @@ static void take_continuation(struct parser *p, char **lines, unsigned *at, GStr
         last = end;
     }
     for (unsigned i = *at + 1; i <= last; i++) {
-        if (*lines[i] == '#') {
-            spec_needs(p->spec, LEVEL_7);
+        if (*lines[i] == '#')
             continue;
-        }
         if (value->len)
             g_string_append_c(value, '\n');
         if (!blank_line(lines[i]))
@@ -186,7 +180,7 @@ static bool is_continued(char *const *lines, unsigned at)
 }
 
 /* YAML has a mark before a block of lines, which needs none here. True for `>`, which joins them. */
-static bool take_mark(struct parser *p, const char *key, GString *value, bool continued)
+static bool take_mark(const char *key, GString *value, bool continued)
 {
     static const char *const marks[] = {"|", "|-", "|+", ">", ">-", ">+", NULL};
     bool any_byte = g_ascii_strcasecmp(key, "sep") == 0 || g_ascii_strcasecmp(key, "comment") == 0;
@@ -194,7 +188,6 @@ static bool take_mark(struct parser *p, const char *key, GString *value, bool co
         return false;
     bool folds = *value->str == '>';
     g_string_truncate(value, 0);
-    spec_needs(p->spec, folds ? LEVEL_7 : LEVEL_5);
     return folds;
 }
 
@@ -222,26 +215,24 @@ static int fold(struct parser *p, const char *key, char *value)
 }
 
 /* YAML allows the items of a list in column 1. */
-static void indent_items(struct parser *p, char **lines)
+static void indent_items(char **lines)
 {
     for (; *lines && (g_str_has_prefix(*lines, "- ") || is_inner_comment(*lines)); lines++) {
         if (**lines == '#')
             continue;
         g_autofree char *item = *lines;
         *lines = g_strconcat(" ", item, NULL);
-        spec_needs(p->spec, LEVEL_7);
     }
 }
 
 /* Where there is no value to continue, indented lines are keys. */
-static void unindent_keys(struct parser *p, char **lines)
+static void unindent_keys(char **lines)
 {
     size_t indent = strspn(*lines, " \t");
     for (; *lines && (blank_line(*lines) || **lines == '#' || strspn(*lines, " \t") >= indent);
          lines++)
         if (strspn(*lines, " \t") >= indent)
             memmove(*lines, *lines + indent, strlen(*lines + indent) + 1);
-    spec_needs(p->spec, LEVEL_7);
 }
 
 static int parse_line(struct parser *p, char **lines, unsigned *at)
@@ -251,11 +242,9 @@ static int parse_line(struct parser *p, char **lines, unsigned *at)
     if (*line == '#' || blank_line(line))
         return 0;
     if (!p->in_stage && (*line == ' ' || *line == '\t'))
-        unindent_keys(p, lines + *at);
-    if (!*skip_comments(line) || strcmp(line, p->in_stage ? "..." : "---") == 0) {
-        spec_needs(p->spec, LEVEL_7);
+        unindent_keys(lines + *at);
+    if (!*skip_comments(line) || strcmp(line, p->in_stage ? "..." : "---") == 0)
         return 0;
-    }
     if (*line == ' ' || *line == '\t')
         return spec_fail(p, "indented line",
                          "there is no value to continue (a key begins in column 1)");
@@ -271,11 +260,11 @@ static int parse_line(struct parser *p, char **lines, unsigned *at)
     g_strstrip(value->str);
     g_string_truncate(value, strlen(value->str));
     if (!value->len)
-        indent_items(p, lines + *at + 1);
-    bool folds = take_mark(p, key, value, is_continued(lines, *at));
+        indent_items(lines + *at + 1);
+    bool folds = take_mark(key, value, is_continued(lines, *at));
     p->in_stage = g_ascii_strcasecmp(key, "then") != 0;
     if (p->in_stage)
-        take_continuation(p, lines, at, value);
+        take_continuation(lines, at, value);
     int rc = folds ? fold(p, key, value->str) : 0;
     if (rc == 0)
         rc = set_key(p, key, value->str);
@@ -304,14 +293,12 @@ static int check_text(struct parser *p, const char *text, size_t n)
 }
 
 /* Without what some editors write: a byte-order mark, and CR LF at the ends of lines. */
-static char *plain_text(struct parser *p, const char *text, size_t n)
+static char *plain_text(const char *text, size_t n)
 {
     GString *s = g_string_sized_new(n);
     for (size_t i = n >= 3 && memcmp(text, "\357\273\277", 3) == 0 ? 3 : 0; i < n; i++)
         if (text[i] != '\r' || (i + 1 < n && text[i + 1] != '\n'))
             g_string_append_c(s, text[i]);
-    if (s->len < n)
-        spec_needs(p->spec, LEVEL_2);
     return g_string_free(s, FALSE);
 }
 
@@ -327,7 +314,7 @@ static int read_section(struct parser *p, const char *text, size_t n, unsigned s
     int rc = check_text(p, text, n);
     if (rc < 0)
         return rc;
-    g_autofree char *copy = plain_text(p, text, n);
+    g_autofree char *copy = plain_text(text, n);
     g_auto(GStrv) lines = g_strsplit(copy, "\n", -1);
     unsigned i = 0;
     for (; lines[i] && rc == 0; i++)
@@ -443,7 +430,7 @@ int spec_parse(const char *file, const char *text, size_t n, struct spec **ret, 
                             "%s: format: stage %u reads a different format than the previous stage "
                             "writes (set format in each stage)",
                             file, i + 1);
-        spec_needs(first, next->level);
+        spec_needs(first, next->level, next->below_level);
         if (before != first)
             spec_destroy(before);
         before = next;
@@ -469,7 +456,7 @@ char *spec_rewrite_key(GString *text, const char *name, const char *value)
     struct errmsg msg;
     g_autoptr(GHashTable) seen = g_hash_table_new(g_str_hash, g_str_equal);
     struct parser p = {.file = "spec", .msg = &msg, .spec = trial, .seen = seen};
-    g_autofree char *copy = plain_text(&p, text->str, text->len);
+    g_autofree char *copy = plain_text(text->str, text->len);
     g_auto(GStrv) lines = g_strsplit(copy, "\n", -1);
     g_autoptr(GString) others = g_string_new(NULL);
     for (unsigned i = 0; lines[i] && (*lines[i] || lines[i + 1]); i++) {

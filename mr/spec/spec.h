@@ -116,7 +116,9 @@ struct stage_rows {
 };
 
 struct spec {
-    unsigned level;    /* that nodes must speak to read this text (cluster/base/level.h) */
+    /* That nodes must speak to read this text (cluster/base/level.h). No result may depend on it. */
+    unsigned level;
+    const char *below_level; /* what to write instead, if that is above LEVEL_OLDEST; static */
     unsigned stage;    /* the one that this is about: 0, 1, ... */
     unsigned stages;   /* of the job */
     unsigned repeat;   /* stages that have the same text; 0: the key is not given */
@@ -140,6 +142,7 @@ struct spec {
     uint64_t split;    /* bytes of a map task's input; 0: no file is cut */
     uint64_t pack;     /* small files share a task up to so many bytes; 0: one task per file */
     bool feeds_files;  /* commands find their input in SPEC_IN_DIR */
+    bool job_has_feed; /* some stage has the key `feed` */
     bool command_header; /* with that, `header`: they print one, even if the input is JSON */
     bool own_header;     /* the key `header` is given */
     bool header_unsaid;  /* the map may be an engine that prints one, and the key is missing */

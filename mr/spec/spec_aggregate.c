@@ -15,15 +15,11 @@ const char *spec_aggregate_name(enum builtin kind)
 
 /* --- parsing ---------------------------------------------------------------------------------- */
 
-static enum builtin find_kind(struct spec *s, const char *word)
+static enum builtin find_kind(const char *word)
 {
-    for (enum builtin kind = BUILTIN_COUNT; kind <= BUILTIN_DISTINCT; kind++) {
-        if (g_ascii_strcasecmp(word, spec_aggregate_name(kind)) != 0)
-            continue;
-        if (strcmp(word, spec_aggregate_name(kind)) != 0)
-            spec_needs(s, LEVEL_7);
-        return kind;
-    }
+    for (enum builtin kind = BUILTIN_COUNT; kind <= BUILTIN_DISTINCT; kind++)
+        if (g_ascii_strcasecmp(word, spec_aggregate_name(kind)) == 0)
+            return kind;
     return BUILTIN_NONE;
 }
 
@@ -38,7 +34,7 @@ static struct spec_aggregate *append(struct spec *s, enum builtin kind)
 static char *take_kind(struct spec *s, const char **at)
 {
     g_autofree char *word = g_strndup(*at, strcspn(*at, SEPARATORS));
-    enum builtin kind = find_kind(s, word);
+    enum builtin kind = find_kind(word);
     if (kind == BUILTIN_NONE && !s->n_aggregates)
         return g_strdup(
             "@top: only @count, @sum, @min, @max, @avg or @distinct may follow the number");
@@ -90,7 +86,6 @@ char *spec_set_aggregates(struct spec *s, const char *at)
             return g_strdup_printf("%s needs a column, too (for example @min 2 @max 2)",
                                    spec_aggregate_name(s->aggregates[i].kind));
     s->reduce.builtin = list ? BUILTIN_AGGREGATES : s->aggregates[0].kind;
-    spec_needs(s, list ? LEVEL_7 : s->has_distinct ? LEVEL_6 : LEVEL_1);
     return NULL;
 }
 

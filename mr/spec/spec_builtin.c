@@ -130,23 +130,22 @@ static const struct {
     const char *name;
     enum builtin code;
     bool map, reduce;
-    unsigned level;                                                    /* that brought it */
     char *(*set)(struct spec *s, struct spec_command *c, char **args); /* args[-1] is the name */
 } builtins[] = {
-    {"@words", BUILTIN_WORDS, true, false, LEVEL_1, set_words},
-    {"@grep", BUILTIN_GREP, true, false, LEVEL_1, set_grep},
-    {"@select", BUILTIN_SELECT, true, false, LEVEL_6, set_select},
-    {"@identity", BUILTIN_IDENTITY, true, true, LEVEL_1, set_nothing},
-    {"@sort", BUILTIN_SORT, false, true, LEVEL_3, set_sort},
-    {"@join", BUILTIN_JOIN, false, true, LEVEL_3, spec_set_join},
-    {"@count", BUILTIN_COUNT, false, true, LEVEL_1, set_aggregates},
-    {"@sum", BUILTIN_SUM, false, true, LEVEL_1, set_aggregates},
-    {"@min", BUILTIN_MIN, false, true, LEVEL_3, set_aggregates},
-    {"@max", BUILTIN_MAX, false, true, LEVEL_3, set_aggregates},
-    {"@avg", BUILTIN_AVG, false, true, LEVEL_3, set_aggregates},
-    {"@distinct", BUILTIN_DISTINCT, false, true, LEVEL_6, set_aggregates},
-    {"@uniq", BUILTIN_UNIQ, false, true, LEVEL_3, set_nothing},
-    {"@top", BUILTIN_COUNT, false, true, LEVEL_3, set_top},
+    {"@words", BUILTIN_WORDS, true, false, set_words},
+    {"@grep", BUILTIN_GREP, true, false, set_grep},
+    {"@select", BUILTIN_SELECT, true, false, set_select},
+    {"@identity", BUILTIN_IDENTITY, true, true, set_nothing},
+    {"@sort", BUILTIN_SORT, false, true, set_sort},
+    {"@join", BUILTIN_JOIN, false, true, spec_set_join},
+    {"@count", BUILTIN_COUNT, false, true, set_aggregates},
+    {"@sum", BUILTIN_SUM, false, true, set_aggregates},
+    {"@min", BUILTIN_MIN, false, true, set_aggregates},
+    {"@max", BUILTIN_MAX, false, true, set_aggregates},
+    {"@avg", BUILTIN_AVG, false, true, set_aggregates},
+    {"@distinct", BUILTIN_DISTINCT, false, true, set_aggregates},
+    {"@uniq", BUILTIN_UNIQ, false, true, set_nothing},
+    {"@top", BUILTIN_COUNT, false, true, set_top},
 };
 
 static char *unknown(const char *name)
@@ -180,7 +179,6 @@ static char *set_one(struct spec *s, struct spec_command *c, char **argv)
         return g_strdup_printf("%s is a map, not a reduce (use @count, @sum or @identity here)",
                                argv[0]);
     c->builtin = builtins[i].code;
-    spec_needs(s, builtins[i].level);
     return builtins[i].set(s, c, argv + 1);
 }
 

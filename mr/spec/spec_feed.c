@@ -21,11 +21,6 @@ uint64_t spec_files_budget(const struct spec *s)
     return MIN(TASK_TEXT_MAX, s->disk / 4);
 }
 
-static bool names_resources(const char *command)
-{
-    return command && (strstr(command, "MR_MEMORY") || strstr(command, "MR_THREADS"));
-}
-
 void spec_complete_header(struct spec *s)
 {
     s->command_header = s->feeds_files && s->table.header;
@@ -110,9 +105,6 @@ static char *check_commands(const struct spec *s, const char **ret_key)
 
 char *spec_check_feed(struct spec *s, bool own_split, const char **ret_key)
 {
-    if (names_resources(s->map.text) || names_resources(s->reduce.text) ||
-        names_resources(s->combiner))
-        spec_needs(s, LEVEL_7);
     if (spec_gets_files(s, &s->map) && !own_split) {
         s->even_splits = !s->incremental;
         s->pack = MIN(s->incremental ? INCREMENTAL_SPLIT : s->pack, spec_files_budget(s));

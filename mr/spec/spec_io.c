@@ -8,7 +8,7 @@
 char *spec_set_input(struct spec *s, const char *value)
 {
     GPtrArray *words = g_ptr_array_new_with_free_func(g_free);
-    char *why = spec_read_words(s, value, words);
+    char *why = spec_read_words(value, words);
     if (!why && words->len > SPEC_INPUTS_MAX)
         why = g_strdup_printf("more than %d patterns", SPEC_INPUTS_MAX);
     if (!why && !words->len)
@@ -24,7 +24,7 @@ char *spec_set_input(struct spec *s, const char *value)
 char *spec_set_files(struct spec *s, const char *value)
 {
     GPtrArray *words = g_ptr_array_new_with_free_func(g_free);
-    char *why = spec_read_words(s, value, words);
+    char *why = spec_read_words(value, words);
     if (!why && !words->len)
         why = g_strdup("needs at least one file");
     for (guint i = 0; i < words->len && !why; i++)
@@ -87,10 +87,8 @@ char *spec_set_format(struct spec *s, const char *value)
             g_free(*p);
     }
     *to = NULL;
-    if (*w && (strcmp(*w, "jsonl") == 0 || strcmp(*w, "tsv") == 0)) { /* both are lines */
+    if (*w && (strcmp(*w, "jsonl") == 0 || strcmp(*w, "tsv") == 0)) /* both are lines */
         s->table.syntax = **w == 'j' ? TABLE_JSON : TABLE_LINES;
-        spec_needs(s, LEVEL_6);
-    }
     w += s->table.syntax != TABLE_NONE;
     char *why = s->table.syntax ? NULL : read_format(&w, &s->format);
     s->records = s->format;
@@ -100,8 +98,6 @@ char *spec_set_format(struct spec *s, const char *value)
     }
     if (!why && *w)
         why = g_strdup_printf("\"%s\" has too many words (for example: csv to line)", *w);
-    if (s->format.kind || s->records.kind)
-        spec_needs(s, LEVEL_5);
     g_strfreev(words);
     return why;
 }
@@ -157,9 +153,7 @@ char *spec_check_format(struct spec *s, bool own_sep, bool own_split)
         return g_strdup("a quote cannot separate CSV fields (choose another sep)");
     if (csv && s->split && own_split && !s->table.syntax)
         return g_strdup("this CSV input cannot be split (remove split)");
-    if (csv && s->split && own_split)
-        spec_needs(s, LEVEL_6);
-    else if (csv && !splits_csv(s))
+    if (csv && !own_split && !splits_csv(s))
         s->split = 0;
     char *why = check_map(s);
     return why ? why : check_reduce(s);
@@ -169,7 +163,6 @@ char *spec_set_out_format(struct spec *s, const char *value)
 {
     if (strcmp(value, "line") == 0)
         return NULL;
-    spec_needs(s, LEVEL_4);
     s->out_compression = strcmp(value, "gz") == 0    ? COMPRESSION_GZ
                          : strcmp(value, "zst") == 0 ? COMPRESSION_ZST
                                                      : COMPRESSION_NONE;

@@ -88,9 +88,6 @@ static char *read_arguments(struct spec *s, struct spec_command *c)
 
 char *spec_set_join(struct spec *s, struct spec_command *c, char **args UNUSED)
 {
-    /* Earlier releases took a quoted name with a dash for an option. */
-    if (strstr(c->text, "'-") || strstr(c->text, "\"-"))
-        spec_needs(s, LEVEL_7);
     g_autofree char *why = read_arguments(s, c);
     return why ? g_strdup_printf("@join: %s", why) : NULL;
 }
@@ -163,7 +160,6 @@ char *spec_complete_join(struct spec *s)
     if (named)
         copy_columns(&s->select, left);
     s->map.builtin = BUILTIN_SELECT;
-    spec_needs(s, LEVEL_6);
     if (named && s->table.where.n && s->table.syntax == TABLE_JSON)
         return g_strdup("where cannot tell the sides of a JSON @join apart (filter the result in a "
                         "later stage, after then:)");

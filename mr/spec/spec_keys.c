@@ -14,8 +14,8 @@ char *spec_set_native(struct spec *s UNUSED, const char *value)
                            *value ? value : "/lib/x.so");
 }
 
-#define OF_STAGE(name, level, set) {name, level, set, false},
-#define OF_JOB(name, level, set)   {name, level, set, true},
+#define OF_STAGE(name, set) {name, set, false},
+#define OF_JOB(name, set)   {name, set, true},
 static const struct spec_key keys[] = {SPEC_KEYS(OF_STAGE) SPEC_WHOLE_KEYS(OF_JOB)};
 
 const struct spec_key *spec_find_key(const char *name, char **ret_why)

@@ -11,94 +11,95 @@
 
 typedef char *spec_set_fn(struct spec *s, const char *value);
 
-/* Name; the feature level that brought the key; function. A level that only some values need is the
- * function's to say (spec_needs). */
+/* Name and function. The function of a key that not all supported levels have calls spec_needs. */
 #define SPEC_KEYS(KEY)                                                                             \
     /* spec_io.c: what is read and written */                                                      \
-    KEY("input", LEVEL_1, spec_set_input)                                                          \
-    KEY("files", LEVEL_2, spec_set_files)                                                          \
-    KEY("split", LEVEL_1, spec_set_split)                                                          \
-    KEY("format", LEVEL_1, spec_set_format)                                                        \
-    KEY("sep", LEVEL_1, spec_set_sep)                                                              \
+    KEY("input", spec_set_input)                                                                   \
+    KEY("files", spec_set_files)                                                                   \
+    KEY("split", spec_set_split)                                                                   \
+    KEY("format", spec_set_format)                                                                 \
+    KEY("sep", spec_set_sep)                                                                       \
     /* spec_table.c: the input as a table */                                                       \
-    KEY("header", LEVEL_6, spec_set_header)                                                        \
-    KEY("where", LEVEL_6, spec_set_where)                                                          \
-    KEY("encoding", LEVEL_6, spec_set_encoding)                                                    \
-    KEY("decimal", LEVEL_6, spec_set_decimal)                                                      \
-    KEY("null", LEVEL_6, spec_set_null)                                                            \
-    KEY("comment", LEVEL_7, spec_set_comment)                                                      \
-    KEY("skip-lines", LEVEL_7, spec_set_skip_lines)                                                \
-    KEY("escape", LEVEL_7, spec_set_escape)                                                        \
-    KEY("trim", LEVEL_7, spec_set_trim)                                                            \
+    KEY("header", spec_set_header)                                                                 \
+    KEY("where", spec_set_where)                                                                   \
+    KEY("encoding", spec_set_encoding)                                                             \
+    KEY("decimal", spec_set_decimal)                                                               \
+    KEY("null", spec_set_null)                                                                     \
+    KEY("comment", spec_set_comment)                                                               \
+    KEY("skip-lines", spec_set_skip_lines)                                                         \
+    KEY("escape", spec_set_escape)                                                                 \
+    KEY("trim", spec_set_trim)                                                                     \
     /* spec_out_header.c: the header row of the result */                                          \
-    KEY("out-header", LEVEL_6, spec_set_out_header)                                                \
-    KEY("out-columns", LEVEL_6, spec_set_out_columns)                                              \
+    KEY("out-header", spec_set_out_header)                                                         \
+    KEY("out-columns", spec_set_out_columns)                                                       \
     /* spec_work.c: what is done */                                                                \
-    KEY("map", LEVEL_1, spec_set_map)                                                              \
-    KEY("reduce", LEVEL_1, spec_set_reduce)                                                        \
-    KEY("combine", LEVEL_1, spec_set_combine)                                                      \
-    KEY("reduces", LEVEL_1, spec_set_reduces)                                                      \
-    KEY("repeat", LEVEL_7, spec_set_repeat)                                                        \
+    KEY("map", spec_set_map)                                                                       \
+    KEY("reduce", spec_set_reduce)                                                                 \
+    KEY("combine", spec_set_combine)                                                               \
+    KEY("reduces", spec_set_reduces)                                                               \
+    KEY("repeat", spec_set_repeat)                                                                 \
     /* spec_feed.c: how commands get their input */                                                \
-    KEY("feed", LEVEL_7, spec_set_feed)                                                            \
+    KEY("feed", spec_set_feed)                                                                     \
     /* spec_each.c: one command for each item */                                                   \
-    KEY("each", LEVEL_8, spec_set_each)                                                            \
+    KEY("each", spec_set_each)                                                                     \
     /* spec_order.c: in which order */                                                             \
-    KEY("sort", LEVEL_1, spec_set_sort)                                                            \
-    KEY("partition", LEVEL_1, spec_set_partition)                                                  \
+    KEY("sort", spec_set_sort)                                                                     \
+    KEY("partition", spec_set_partition)                                                           \
     /* spec_limits.c: how tasks run */                                                             \
-    KEY("ok-exit", LEVEL_1, spec_set_ok_exit)                                                      \
-    KEY("skip-bad", LEVEL_5, spec_set_skip_bad)                                                    \
-    KEY("pipefail", LEVEL_5, spec_set_pipefail)                                                    \
-    KEY("tries", LEVEL_1, spec_set_tries)                                                          \
-    KEY("backup", LEVEL_3, spec_set_backup)                                                        \
-    KEY("timeout", LEVEL_1, spec_set_timeout)                                                      \
-    KEY("memory", LEVEL_1, spec_set_memory)                                                        \
-    KEY("cpu", LEVEL_1, spec_set_cpu)                                                              \
-    KEY("disk", LEVEL_1, spec_set_disk)                                                            \
-    KEY("env", LEVEL_1, spec_set_env)                                                              \
+    KEY("ok-exit", spec_set_ok_exit)                                                               \
+    KEY("skip-bad", spec_set_skip_bad)                                                             \
+    KEY("pipefail", spec_set_pipefail)                                                             \
+    KEY("tries", spec_set_tries)                                                                   \
+    KEY("backup", spec_set_backup)                                                                 \
+    KEY("timeout", spec_set_timeout)                                                               \
+    KEY("memory", spec_set_memory)                                                                 \
+    KEY("cpu", spec_set_cpu)                                                                       \
+    KEY("disk", spec_set_disk)                                                                     \
+    KEY("env", spec_set_env)                                                                       \
     /* spec_keys.c: no keys */                                                                     \
-    KEY("native", LEVEL_5, spec_set_native)                                                        \
-    KEY("input-list", LEVEL_1, spec_set_unsupported)                                               \
-    KEY("net", LEVEL_1, spec_set_unsupported)                                                      \
-    KEY("notify", LEVEL_1, spec_set_unsupported)                                                   \
-    KEY("reduce-each", LEVEL_1, spec_set_unsupported)
+    KEY("native", spec_set_native)                                                                 \
+    KEY("input-list", spec_set_unsupported)                                                        \
+    KEY("net", spec_set_unsupported)                                                               \
+    KEY("notify", spec_set_unsupported)                                                            \
+    KEY("reduce-each", spec_set_unsupported)
 
 /* The same, of keys that are about the whole job, whatever its stages. */
 #define SPEC_WHOLE_KEYS(KEY)                                                                       \
-    KEY("then", LEVEL_5, spec_set_then)                                                            \
+    KEY("then", spec_set_then)                                                                     \
     /* spec_work.c */                                                                              \
-    KEY("mode", LEVEL_1, spec_set_mode)                                                            \
+    KEY("mode", spec_set_mode)                                                                     \
     /* spec_limits.c */                                                                            \
-    KEY("priority", LEVEL_3, spec_set_priority)                                                    \
+    KEY("priority", spec_set_priority)                                                             \
     /* spec_io.c */                                                                                \
-    KEY("snapshot", LEVEL_6, spec_set_snapshot)                                                    \
-    KEY("out-format", LEVEL_1, spec_set_out_format)                                                \
+    KEY("snapshot", spec_set_snapshot)                                                             \
+    KEY("out-format", spec_set_out_format)                                                         \
     /* spec_chain.c: other jobs, other runs */                                                     \
-    KEY("output", LEVEL_4, spec_set_output)                                                        \
-    KEY("overwrite", LEVEL_4, spec_set_overwrite)                                                  \
-    KEY("after", LEVEL_4, spec_set_after)                                                          \
-    KEY("keep", LEVEL_4, spec_set_keep)                                                            \
-    KEY("every", LEVEL_5, spec_set_every)
+    KEY("output", spec_set_output)                                                                 \
+    KEY("overwrite", spec_set_overwrite)                                                           \
+    KEY("after", spec_set_after)                                                                   \
+    KEY("keep", spec_set_keep)                                                                     \
+    KEY("every", spec_set_every)
 
-#define SPEC_DECLARE(name, level, set) spec_set_fn set;
+#define SPEC_DECLARE(name, set) spec_set_fn set;
 SPEC_KEYS(SPEC_DECLARE)
 SPEC_WHOLE_KEYS(SPEC_DECLARE)
 #undef SPEC_DECLARE
 
 struct spec_key {
     const char *name;
-    unsigned level;
     spec_set_fn *set;
     bool whole; /* it is about the whole job */
 };
 /* In any case of its letters. NULL: there is no such key, and *ret_why is what to say. */
 const struct spec_key *spec_find_key(const char *name, char **ret_why);
 
-/* Nodes must speak this level to read the text. */
-static inline void spec_needs(struct spec *s, unsigned level)
+/* Nodes must speak this level to read the text. instead: static; tells the user how to do without. */
+static inline void spec_needs(struct spec *s, unsigned level, const char *instead)
 {
-    s->level = MAX(s->level, level);
+    if (level <= s->level)
+        return;
+    s->level = level;
+    s->below_level = instead;
 }
 
 /* spec_spelling.c. The value itself, unless it cannot be meant literally; g_free. */
@@ -125,7 +126,7 @@ char *spec_read_size(struct spec *s, const char *value, uint64_t lo, uint64_t *r
 char *spec_read_time(struct spec *s, const char *value, uint64_t *ret_ms);
 
 /* spec_paths.c. Appends the words (char *) of a list of paths: "a b", 'a b' and a\ b are one. */
-char *spec_read_words(struct spec *s, const char *value, GPtrArray *ret);
+char *spec_read_words(const char *value, GPtrArray *ret);
 
 /* spec_files.c. Of struct spec_file. Adds what a word of `files` says: PATH or PATH=NAME. */
 char *spec_add_file(GPtrArray *files, const char *word);

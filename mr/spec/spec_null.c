@@ -13,13 +13,10 @@ static bool matches(const char *regex, const char *text)
     return g_regex_match_simple(regex, text, G_REGEX_RAW | G_REGEX_CASELESS, 0);
 }
 
-/* A word that earlier releases did not find in the value. */
-static void add_meant(struct spec *s, GPtrArray *all, const char *word)
+static void add_meant(GPtrArray *all, const char *word)
 {
-    if (!*word || g_ptr_array_find_with_equal_func(all, word, g_str_equal, NULL))
-        return;
-    g_ptr_array_add(all, g_strdup(word));
-    spec_needs(s, LEVEL_7);
+    if (*word && !g_ptr_array_find_with_equal_func(all, word, g_str_equal, NULL))
+        g_ptr_array_add(all, g_strdup(word));
 }
 
 /* NULL: the value is no list. A dash is a common word for an empty field, and so is [null]. */
@@ -43,7 +40,7 @@ static void add_words(struct spec *s, GPtrArray *all, const char *value)
         size_t marks = (n > 2 && strchr("\"'", **word) && (*word)[n - 1] == **word) ||
                        (!words[1] && matches("^\\[(?!null)" USUAL "]$", *word));
         (*word)[n - marks] = '\0';
-        add_meant(s, all, *word + marks);
+        add_meant(all, *word + marks);
     }
 }
 
@@ -56,7 +53,7 @@ char *spec_set_null(struct spec *s, const char *value)
                                value);
     GPtrArray *all = g_ptr_array_new();
     for (char **item = items; item && *item; item++)
-        add_meant(s, all, g_strdelimit(*item, "\n", ' '));
+        add_meant(all, g_strdelimit(*item, "\n", ' '));
     if (!all->len)
         add_words(s, all, value);
     g_ptr_array_add(all, NULL);

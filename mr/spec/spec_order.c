@@ -8,10 +8,6 @@ char *spec_set_sort(struct spec *s, const char *value)
 {
     char *why =
         s->sort_text ? g_strdup("the order is already given") : order_parse(value, &s->sort);
-    if (strcmp(value, "-k1,1") != 0)
-        spec_needs(s, LEVEL_3);
-    if (s->sort.unique || order_options(&s->sort) & (ORDER_GENERAL | ORDER_HUMAN))
-        spec_needs(s, LEVEL_6);
     if (!why)
         s->sort_text = g_strdup(value);
     return why;
@@ -21,8 +17,6 @@ char *spec_set_partition(struct spec *s, const char *value)
 {
     size_t n = strcspn(value, " \t\n");
     const char *keys = value + n + strspn(value + n, " \t\n");
-    if (strcmp(value, "hash") != 0 && strcmp(value, "hash -k1,1") != 0)
-        spec_needs(s, LEVEL_3);
     s->range = n == 5 && memcmp(value, "range", n) == 0;
     if (!s->range && (n != 4 || memcmp(value, "hash", n) != 0))
         return g_strdup_printf("\"%s\" is neither hash nor range", value);
@@ -94,8 +88,6 @@ static char *check_join(struct spec *s)
 {
     if (s->own_sort || s->own_parts || s->range)
         return g_strdup("@join sets its own order and partitions (remove sort and partition)");
-    if (s->map.builtin == BUILTIN_NONE) /* nodes of LEVEL_3 refuse that */
-        spec_needs(s, LEVEL_4);
     s->own_sort = true; /* by key, but the first input before the others */
     if (!s->sort_text)
         s->sort_text = g_strdup("-k1,1");

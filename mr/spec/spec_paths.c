@@ -21,13 +21,11 @@ static const char *take_quoted(const char *at, GString *word)
 }
 
 /* Until a blank that has no backslash before it. */
-static const char *take_plain(const char *at, GString *word, bool *ret_escaped)
+static const char *take_plain(const char *at, GString *word)
 {
     for (; *at && !is_blank(*at); at++) {
-        if (*at == '\\' && is_blank(at[1])) {
-            *ret_escaped = true;
+        if (*at == '\\' && is_blank(at[1]))
             at++;
-        }
         g_string_append_c(word, *at);
     }
     return at;
@@ -43,9 +41,8 @@ static char *refuse_habit(const char *word)
     return NULL;
 }
 
-char *spec_read_words(struct spec *s, const char *value, GPtrArray *ret)
+char *spec_read_words(const char *value, GPtrArray *ret)
 {
-    bool escaped = false;
     for (const char *at = value; *at;) {
         if (is_blank(*at)) {
             at++;
@@ -53,7 +50,7 @@ char *spec_read_words(struct spec *s, const char *value, GPtrArray *ret)
         }
         GString *word = g_string_new(NULL);
         bool quoted = *at == '"' || *at == '\'';
-        const char *next = quoted ? take_quoted(at, word) : take_plain(at, word, &escaped);
+        const char *next = quoted ? take_quoted(at, word) : take_plain(at, word);
         if (!next || !word->len) {
             g_string_free(word, TRUE);
             return g_strdup_printf("unterminated quote: %s", at);
@@ -63,8 +60,6 @@ char *spec_read_words(struct spec *s, const char *value, GPtrArray *ret)
             g_string_free(word, TRUE);
             return why;
         }
-        if (quoted || escaped)
-            spec_needs(s, LEVEL_4);
         g_ptr_array_add(ret, g_string_free(word, FALSE));
         at = next;
     }

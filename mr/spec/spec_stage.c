@@ -19,18 +19,13 @@ static int check_input(struct parser *p)
 
 static int check_out(struct parser *p, const char *key, const char *command)
 {
-    if (!command || !strstr(command, "MR_OUT"))
-        return 0;
-    spec_needs(p->spec, p->spec->skip_bad ? LEVEL_8 : LEVEL_5);
-    if (spec_has_out_dir(p->spec))
+    if (!command || !strstr(command, "MR_OUT") || spec_has_out_dir(p->spec))
         return 0;
     /* Without the variable, "$MR_OUT/a" would be a path in the node's root directory. But a comment, a
      * longer name and ${MR_OUT:-.} do no harm. */
     if (!g_regex_match_simple("(?<!\\S)#.*(*SKIP)(*F)|\\bMR_OUT\\b(?!:?[-+])", command, G_REGEX_RAW,
-                              0)) {
-        spec_needs(p->spec, LEVEL_8);
+                              0))
         return 0;
-    }
     if (spec_is_last_stage(p->spec)) {
         p->line = line_of(p, "skip-bad");
         return spec_fail(p, "skip-bad",

@@ -21,10 +21,7 @@ char *spec_set_header(struct spec *s, const char *value)
 
 char *spec_set_where(struct spec *s, const char *value)
 {
-    char *why = where_parse(value, &s->table.where);
-    for (unsigned i = 0; i < s->table.where.n; i++)
-        spec_needs(s, s->table.where.conditions[i].two_words ? LEVEL_7 : LEVEL_6);
-    return why;
+    return where_parse(value, &s->table.where);
 }
 
 /* Files are split at newlines and quotes before they are converted, so these must be ASCII.

@@ -40,7 +40,7 @@ char *spec_read_size(struct spec *s, const char *value, uint64_t lo, uint64_t *r
     if (v < lo)
         return g_strdup_printf("%s is too small (at least %" PRIu64 "K)", value, lo >> 10);
     if (size_has_long_unit(bytes_str(value)))
-        spec_needs(s, LEVEL_11);
+        spec_needs(s, LEVEL_11, "give sizes a unit of one letter, such as 1G");
     *ret = v;
     return NULL;
 }
@@ -51,9 +51,9 @@ char *spec_read_time(struct spec *s, const char *value, uint64_t *ret_ms)
     if (duration_parse_ms(value, &ms) < 0 || ms == 0 || ms > TIME_MAX_MS)
         return g_strdup_printf("\"%s\" is not a time (for example 10s or 5m)", value);
     if (g_str_has_suffix(value, "d"))
-        spec_needs(s, LEVEL_11);
+        spec_needs(s, LEVEL_11, "give times in hours, such as 24h");
     else if (g_ascii_strtoull(value, NULL, 10) > TIME_COUNT_MAX)
-        spec_needs(s, LEVEL_11);
+        spec_needs(s, LEVEL_11, "give long times a larger unit");
     *ret_ms = ms;
     return NULL;
 }

@@ -6,12 +6,11 @@
 #include "mr/base/record.h"
 
 /* `native: PATH ARGUMENT...`: value is what follows the colon. */
-static char *set_library(struct spec *s, struct spec_command *c, const char *value)
+static char *set_library(struct spec_command *c, const char *value)
 {
     if (!value[strspn(value, " \t\n")] || !g_shell_parse_argv(value, NULL, &c->args, NULL))
         return g_strdup("native: needs the path of a library (for example native: /lib/x.so)");
     c->library = g_strconcat(*c->args[0] == '/' ? "" : "/", c->args[0], NULL);
-    spec_needs(s, LEVEL_5);
     return NULL;
 }
 
@@ -21,7 +20,7 @@ static char *set_command(struct spec *s, struct spec_command *c, const char *val
         return g_strdup("needs a command or a built-in");
     c->text = g_strdup(value);
     if (g_str_has_prefix(value, "native:"))
-        return set_library(s, c, value + strlen("native:"));
+        return set_library(c, value + strlen("native:"));
     return *value == '@' ? spec_set_builtin(s, c) : NULL;
 }
 
@@ -47,7 +46,6 @@ char *spec_set_combine(struct spec *s, const char *value)
     if (!*value || *value == '@')
         return g_strdup("needs a command, auto or none (built-ins combine by themselves)");
     s->combiner = g_strdup(value);
-    spec_needs(s, LEVEL_3);
     return NULL;
 }
 
@@ -70,10 +68,6 @@ char *spec_set_mode(struct spec *s, const char *value)
     s->check = strcmp(value, "check") == 0;
     s->in_order = strcmp(value, "local") == 0;
     s->incremental |= keep;
-    if (s->check)
-        spec_needs(s, LEVEL_4);
-    if (keep || s->in_order)
-        spec_needs(s, LEVEL_5);
     if (s->check || keep || s->in_order || strcmp(value, "run") == 0)
         return NULL;
     return g_strdup_printf("\"%s\" is not run, keep, check or local", value);

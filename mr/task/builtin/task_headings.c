@@ -127,15 +127,16 @@ int task_read_headings(struct task *t)
 
 /* --- writing ---------------------------------------------------------------------------------- */
 
-/* A stage with `feed: files` and no rows runs no command, so it passes on no header. Specs of earlier
- * releases use the numbers of the columns as their names. */
+/* A stage with `feed: files` and no rows runs no command, so it passes on no header. Other jobs use the
+ * numbers of the columns as their names, unless their aggregates have columns of their own. */
 static bool names_are_lost(const struct task *t)
 {
     const struct spec *s = t->spec;
     bool needed = spec_selects_rest(s);
     for (unsigned i = s->select.total; i < s->select.n; i++)
         needed |= column_is_numbered(&s->select.columns[i]);
-    return needed && s->level >= LEVEL_7 && s->stage && s->table.header && !s->out_columns.n &&
+    const bool takes_numbers = !s->job_has_feed && s->reduce.builtin != BUILTIN_AGGREGATES;
+    return needed && !takes_numbers && s->stage && s->table.header && !s->out_columns.n &&
            !t->headings.names[JOIN_LEFT];
 }
 

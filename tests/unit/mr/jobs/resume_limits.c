@@ -47,6 +47,18 @@ TEST(a_wrong_limit_is_explained_and_changes_nothing)
     rig_end(&b.g);
 }
 
+TEST(a_limit_of_level_11_waits_for_that_level)
+{
+    struct batch b;
+    begin_failed(&b, "each: line\n");
+    fake_level(b.g.cluster, LEVEL_OLDEST);
+    assert_int_equal(rig_ctl(&b.g, "x", "resume timeout: 1d"), -EINVAL);
+    assert_true(batch_says(&b, "last-error", "such as 24h"));
+    fake_level(b.g.cluster, LEVEL_11);
+    T_OK(rig_ctl(&b.g, "x", "resume timeout: 1d"));
+    rig_end(&b.g);
+}
+
 TEST(the_error_suggests_the_limit_that_was_reached)
 {
     static const char *const cases[][2] = {

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Submissions that a crash has interrupted, and concurrent ones. */
+#include "cluster/base/level.h"
 #include "tests/unit/mr/rig.h"
 
 #include <errno.h>
@@ -302,6 +303,20 @@ TEST(a_submission_that_fails_at_the_release_writes_last_error)
         rig_end(&g);
     }
     assert_true(refused > 0);
+}
+
+TEST(a_spec_of_level_11_is_refused_below_it_with_a_remedy)
+{
+    const char *spec = "input: /in\nmap: cat\nthen:\nmap: cat\nmemory: 1GiB\n";
+    rig_begin(&g, 1);
+    rig_put(&g, "/in", "one\n");
+    fake_level(g.cluster, LEVEL_OLDEST);
+    assert_int_equal(rig_submit(&g, "x", spec), -EINVAL);
+    T_CONTAINS(rig_cat(&g, NULL, "last-error"), "such as 1G; or finish the upgrade");
+    fake_level(g.cluster, LEVEL_11);
+    T_OK(rig_submit(&g, "x", spec));
+    assert_string_equal(rig_wait(&g, "x"), "done");
+    rig_end(&g);
 }
 
 T_MAIN()

@@ -164,16 +164,6 @@ TEST(what_cannot_work_with_files_is_refused)
     rig_end(&g);
 }
 
-TEST(old_nodes_get_no_spec_that_they_would_misread)
-{
-    static const char *const texts[] = {TABLE "map: ls\n", "input: /t\nmap: xz -T$MR_THREADS\n",
-                                        "input: /t\nmap: cat\nthen:\nrepeat: 2\nmap: cat\n"};
-    for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
-        struct spec *s CLEANUP(spec_destroy) = parse(texts[i]);
-        assert_int_equal(s->level, LEVEL_7);
-    }
-}
-
 /* --- mistakes --------------------------------------------------------------------------------- */
 
 TEST(a_command_that_reads_standard_input_instead_of_its_files_fails)

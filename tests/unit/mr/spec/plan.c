@@ -64,7 +64,6 @@ TEST(any_byte_but_a_blank_can_be_written_as_the_separator)
             continue;
         T_OK(spec_parse("x.job", spec, strlen(spec), &s, NULL));
         assert_int_equal((uint8_t)s->sep, c);
-        assert_int_equal(s->level, LEVEL_1);
     }
 }
 

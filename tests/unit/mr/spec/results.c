@@ -23,24 +23,6 @@ static void refused(const char *text, const char *want)
     T_CONTAINS(msg.text, want);
 }
 
-TEST(new_features_need_level_6_in_any_stage)
-{
-    static const char *const specs[] = {"reduce: @distinct\n",
-                                        "reduce: @top 3 @distinct\n",
-                                        "reduce: @sort -u\n",
-                                        "reduce: cat\nsort: -k2,2g\n",
-                                        "reduce: @sort -h\n",
-                                        "reduce: @join 1=2\n",
-                                        "reduce: @join\nformat: csv\n",
-                                        "map: cat\nout-columns: a\n",
-                                        "map: cat\nthen:\nreduce: @distinct\n"};
-    for (unsigned i = 0; i < ARRAY_LEN(specs); i++) {
-        g_autofree char *text = g_strconcat("input: /a /b\n", specs[i], NULL);
-        struct spec *s CLEANUP(spec_destroy) = good(text);
-        assert_int_equal(s->level, LEVEL_6);
-    }
-}
-
 TEST(a_join_that_cannot_be_meant_is_refused)
 {
     refused(TABLES "reduce: @join a,b=c\n", "x.job:4: reduce: @join has 2 key columns before =");

@@ -24,7 +24,6 @@ TEST(some_bad_records_may_be_left_out)
 {
     struct spec *s CLEANUP(spec_destroy) = good("input: /a\nmap: cat\nskip-bad: 12\n");
     assert_int_equal(s->skip_bad, 12);
-    assert_int_equal(s->level, LEVEL_5);
     bad("input: /a\nmap: cat\nskip-bad: all\n",
         "wc.job:3: skip-bad: \"all\" is not a whole number from 0 to 10000");
 }
@@ -41,14 +40,13 @@ TEST(what_people_write_out_of_habit_is_accepted_or_named)
 {
     struct spec *s CLEANUP(spec_destroy) = good("input: /a\nmap: |\n  cat |\n  sort\n");
     assert_string_equal(s->map.text, "cat |\nsort");
-    assert_int_equal(s->level, LEVEL_5);
     bad("input: /a\nmap: >\n  cat\n   -n\n",
         "wc.job:2: map: only lines of equal indentation can be folded (remove the >)");
     bad("input: /a - /b\nmap: cat\n",
         "wc.job:1: input: this is not a YAML list (remove the dashes)");
 }
 
-static char *last_plan(const char *keys, unsigned *ret_level)
+static char *last_plan(const char *keys)
 {
     g_autofree char *text = g_strconcat(strstr(keys, "input") ? "" : "input: /a\n",
                                         strstr(keys, "map") ? "" : "map: cat\n", keys, NULL);
@@ -56,11 +54,10 @@ static char *last_plan(const char *keys, unsigned *ret_level)
     GString *plan = g_string_new(NULL);
     T_OK(spec_parse_stage("wc.job", text, strlen(text), first->stages - 1, &last, NULL));
     spec_print(last, plan);
-    *ret_level = first->level;
     return g_string_free(plan, FALSE);
 }
 
-TEST(other_spellings_give_the_same_plan_and_need_level_7)
+TEST(other_spellings_give_the_same_plan)
 {
     static const char *const pairs[][2] = {
         {"Format: CSV to Line\nSep: tab\nHeader: Yes",
@@ -87,34 +84,62 @@ TEST(other_spellings_give_the_same_plan_and_need_level_7)
         {"  input: /a\n  map: cat\n  then: # 2\n    reduce: @sort", "then:\nreduce: @sort"},
     };
     for (unsigned i = 0; i < ARRAY_LEN(pairs); i++) {
-        unsigned level, plain_level;
-        g_autofree char *plan = last_plan(pairs[i][0], &level);
-        g_autofree char *plain = last_plan(pairs[i][1], &plain_level);
+        g_autofree char *plan = last_plan(pairs[i][0]);
+        g_autofree char *plain = last_plan(pairs[i][1]);
         assert_string_equal(plan, plain);
-        assert_true(level == LEVEL_7 && plain_level < LEVEL_7);
     }
 }
 
 TEST(what_only_resembles_yaml_keeps_its_meaning)
 {
-    static const char *const keys[] = {"input: [ab]",
-                                       "input: [ab]/x[12]",
-                                       "input: '/a # b'",
-                                       "map: \"./my script\"",
-                                       "map: \"a\" \"b\"",
-                                       "map: cat # all",
-                                       "sep: #",
-                                       "sep: x",
-                                       "env: A=\"b\" # c",
-                                       "output: /run #5",
-                                       "out-columns: #,a",
-                                       "where: 1 = A\nnull: - NA #N/A",
-                                       "where: 1 = A\nnull: [null]"};
-    for (unsigned i = 0; i < ARRAY_LEN(keys); i++) {
-        unsigned level;
-        g_free(last_plan(keys[i], &level));
-        assert_true(level < LEVEL_7);
+    static const char *const kept[][2] = {
+        {"input: [ab]", "[ab]\n"},
+        {"input: [ab]/x[12]", "[ab]/x[12]\n"},
+        {"input: '/a # b'", " /a # b\n"},
+        {"map: \"./my script\"", " \"./my script\"\n"},
+        {"map: \"a\" \"b\"", " \"a\" \"b\"\n"},
+        {"map: cat # all", " cat # all\n"},
+        {"sep: #", " #\n"},
+        {"sep: x", " x\n"},
+        {"env: A=\"b\" # c", " A=\"b\" # c\n"},
+        {"output: /run #5", " /run #5\n"},
+        {"out-columns: #,a", " #,a\n"},
+        {"where: 1 = A\nnull: - NA #N/A", " - NA #N/A\n"},
+        {"where: 1 = A\nnull: [null]", " [null]\n"},
+    };
+    for (unsigned i = 0; i < ARRAY_LEN(kept); i++) {
+        g_autofree char *plan = last_plan(kept[i][0]);
+        T_CONTAINS(plan, kept[i][1]);
     }
+}
+
+TEST(long_units_and_days_need_level_11_in_any_stage)
+{
+    static const char *const pairs[][2] = {
+        {"memory: 1GiB", "memory: 1G"},       {"disk: 2MB", "disk: 2000000"},
+        {"split: 4Ki", "split: 4k"},          {"timeout: 1d", "timeout: 24h"},
+        {"cpu: 1000000ms", "cpu: 00001000s"}, {"every: 2D", "every: 48h"},
+        {"then:\nmap: cat\ntimeout: 1d", "then:\nmap: cat\ntimeout: 86400s"},
+    };
+    for (unsigned i = 0; i < ARRAY_LEN(pairs); i++) {
+        char *plans[2];
+        for (unsigned k = 0; k < 2; k++) {
+            g_autofree char *text = g_strconcat("input: /a\nmap: cat\n", pairs[i][k], NULL);
+            struct spec *s CLEANUP(spec_destroy) = good(text);
+            assert_int_equal(s->level, k == 0 ? LEVEL_11 : LEVEL_OLDEST);
+            plans[k] = last_plan(text);
+        }
+        assert_string_equal(plans[0], plans[1]);
+        g_free(plans[0]);
+        g_free(plans[1]);
+    }
+}
+
+TEST(the_longest_time_is_999999_hours)
+{
+    spec_destroy(good("input: /a\nmap: cat\ntimeout: 999999h\n"));
+    bad("input: /a\nmap: cat\ntimeout: 41667d\n",
+        "wc.job:3: timeout: \"41667d\" is not a time (for example 10s or 5m)");
 }
 
 TEST(three_lines_make_a_job_and_the_rest_has_defaults)
@@ -230,17 +255,14 @@ TEST(errors_name_file_line_key_and_what_to_do)
         "wc.job:3: sep: \"tap\" is not one byte, TAB, SPACE or COMMA");
 }
 
-TEST(a_spec_may_come_from_any_editor_once_all_nodes_can_read_it)
+TEST(a_spec_may_come_from_any_editor)
 {
-    struct spec *plain CLEANUP(spec_destroy) = good("input: /a\nmap: cat\n");
     struct spec *s CLEANUP(spec_destroy) = good("\357\273\277Input: /a\r\nMAP: cat\r\n  -n\r");
     assert_string_equal(s->inputs->pdata[0], "/a");
     assert_string_equal(s->map.text, "cat\n-n");
-    assert_int_equal(plain->level, LEVEL_1);
-    assert_int_equal(s->level, LEVEL_2);
 }
 
-TEST(the_order_of_keys_needs_no_newer_nodes_and_any_other_does)
+TEST(the_order_of_keys_is_told_from_any_other)
 {
     struct spec *plain CLEANUP(spec_destroy) =
         good("input: /a\nsort: -k1,1\npartition: hash\nreduce: cat\nsep: ,\n");
@@ -252,49 +274,40 @@ TEST(the_order_of_keys_needs_no_newer_nodes_and_any_other_does)
     struct spec *comma CLEANUP(spec_destroy) =
         good("input: /a\npartition: range -k2,2\nsort: -t, -k2,2 -k1,1\nreduce: cat\n");
     assert_int_equal(comma->parts.sep, ',');
-    assert_true(plain->level == LEVEL_1 && !plain->own_sort && !plain->own_parts);
-    assert_true(same->level == LEVEL_3 && !same->own_sort);
-    assert_true(own->level == LEVEL_3 && own->own_sort && !own->own_parts);
+    assert_true(!plain->own_sort && !plain->own_parts);
+    assert_true(!same->own_sort);
+    assert_true(own->own_sort && !own->own_parts);
     struct spec *range CLEANUP(spec_destroy) =
         good("input: /a\npartition: range -k2,2n\nsort: -k2,2n -k1,1\nreduce: cat\n");
-    assert_true(parts->level == LEVEL_3 && !parts->own_sort && parts->own_parts);
-    assert_true(range->level == LEVEL_3 && range->range && range->parts.n == 1);
+    assert_true(!parts->own_sort && parts->own_parts);
+    assert_true(range->range && range->parts.n == 1);
 }
 
 TEST(tasks_get_backups_unless_the_spec_says_off)
 {
     struct spec *plain CLEANUP(spec_destroy) = good("input: /a\nmap: cat\n");
     struct spec *off CLEANUP(spec_destroy) = good("input: /a\nmap: cat\nbackup: off\n");
-    assert_true(plain->backup && plain->level == LEVEL_1);
-    assert_true(!off->backup && off->level == LEVEL_3);
+    assert_true(plain->backup);
+    assert_true(!off->backup);
     bad("input: /a\nmap: cat\nbackup: 2\n", "wc.job:3: backup: \"2\" is neither auto nor off");
 }
 
-TEST(a_priority_may_be_negative_and_needs_newer_nodes)
+TEST(a_priority_may_be_negative)
 {
     struct spec *s CLEANUP(spec_destroy) = good("input: /a\nmap: cat\npriority: -7\n");
     assert_int_equal(s->priority, -7);
-    assert_int_equal(s->level, LEVEL_3);
     bad("input: /a\nmap: cat\npriority: 1001\n",
         "wc.job:3: priority: \"1001\" is not a whole number from -1000 to 1000");
 }
 
-TEST(output_may_be_compressed_once_all_nodes_can_do_it)
+TEST(output_may_be_compressed)
 {
     struct spec *plain CLEANUP(spec_destroy) = good("input: /a\nmap: cat\nout-format: line\n");
     struct spec *zst CLEANUP(spec_destroy) = good("input: /a\nmap: cat\nout-format: zst\n");
-    assert_true(!plain->out_compression && plain->level == LEVEL_1);
-    assert_true(zst->out_compression == COMPRESSION_ZST && zst->level == LEVEL_4);
+    assert_true(!plain->out_compression);
+    assert_true(zst->out_compression == COMPRESSION_ZST);
     bad("input: /a\nmap: cat\nout-format: zip\n",
         "wc.job:3: out-format: \"zip\" is not line, gz or zst");
-}
-
-TEST(built_ins_that_came_later_need_nodes_that_have_them)
-{
-    struct spec *old CLEANUP(spec_destroy) = good("input: /a\nreduce: @sum\n");
-    struct spec *new CLEANUP(spec_destroy) = good("input: /a\nreduce: @avg\n");
-    assert_int_equal(old->level, LEVEL_1);
-    assert_int_equal(new->level, LEVEL_3);
 }
 
 TEST(an_order_that_the_reduce_cannot_have_is_refused)
@@ -333,7 +346,7 @@ TEST(a_result_has_one_place_outside_of_jobs)
     struct spec *s CLEANUP(spec_destroy) =
         good("input: /a\nmap: cat\noutput: data//res/\noverwrite: yes\n");
     assert_string_equal(s->output, "/data/res");
-    assert_true(s->overwrite && s->level == LEVEL_4);
+    assert_true(s->overwrite);
     bad("input: /a\nmap: cat\noutput: /\n",
         "wc.job:3: output: needs the path of a directory for the job to create");
     bad("input: /a\nmap: cat\noutput: /jobs/x/out\n",
@@ -348,7 +361,6 @@ TEST(a_job_names_those_that_come_first)
     struct spec *s CLEANUP(spec_destroy) = good("after: one two\n    three\ninput: /a\nmap: cat\n");
     assert_int_equal(s->after->len, 3);
     assert_string_equal(s->after->pdata[2], "three");
-    assert_int_equal(s->level, LEVEL_4);
     bad("after: one.job\ninput: /a\nmap: cat\n",
         "wc.job:1: after: write the name without .job: one");
     bad("after: /one\ninput: /a\nmap: cat\n", "wc.job:1: after: /one is not a valid job name");
@@ -360,9 +372,9 @@ TEST(earlier_runs_are_kept_by_number_or_age)
     struct spec *n CLEANUP(spec_destroy) = good("input: /a\nmap: cat\nkeep: 5\n");
     struct spec *age CLEANUP(spec_destroy) = good("input: /a\nmap: cat\nkeep: 2d\n");
     struct spec * not CLEANUP(spec_destroy) = good("input: /a\nmap: cat\n");
-    assert_true(n->keep_runs == 5 && !n->keep_s && n->level == LEVEL_4);
+    assert_true(n->keep_runs == 5 && !n->keep_s);
     assert_int_equal(age->keep_s, 2 * 86400);
-    assert_true(not ->keep_runs == SPEC_KEEP && not ->level == LEVEL_1);
+    assert_true(not ->keep_runs == SPEC_KEEP);
     bad("input: /a\nmap: cat\nkeep: -1\n",
         "wc.job:3: keep: \"-1\" is neither a number of runs nor an age like 30d or 12h, nor all");
 }
@@ -377,7 +389,6 @@ TEST(names_with_blanks_are_quoted)
     assert_string_equal(s->inputs->pdata[2], "/c d");
     assert_string_equal(s->inputs->pdata[3], "/it's");
     assert_string_equal(((const struct spec_file *)s->files->pdata[0])->path, "/x y/m.py");
-    assert_int_equal(s->level, LEVEL_4);
     bad("input: \"/my books/a\nmap: cat\n", "wc.job:1: input: unterminated quote: \"/my books/a");
     bad("input: /b '/a'c\nmap: cat\n", "wc.job:1: input: unterminated quote: '/a'c");
 }
@@ -398,7 +409,6 @@ TEST(functions_are_named_by_their_library)
     assert_string_equal(s->map.library, "/lib/x.so");
     assert_string_equal(s->map.args[2], "a b");
     assert_int_equal(s->files->len, 1);
-    assert_int_equal(s->level, LEVEL_5);
     bad("input: /a\nmap: native:\n",
         "wc.job:2: map: native: needs the path of a library (for example native: /lib/x.so)");
     bad("input: /a\nnative: /x.so\n",
@@ -495,27 +505,4 @@ TEST(names_of_jobs_are_safe_in_paths)
     assert_null(job_name_of_file(".job"));
 }
 
-T_MAIN(T(some_bad_records_may_be_left_out),
-       T(no_record_is_left_out_where_commands_leave_files_in_the_result),
-       T(what_people_write_out_of_habit_is_accepted_or_named),
-       T(other_spellings_give_the_same_plan_and_need_level_7),
-       T(what_only_resembles_yaml_keeps_its_meaning),
-       T(three_lines_make_a_job_and_the_rest_has_defaults),
-       T(indented_lines_continue_a_value_verbatim_minus_their_common_indent),
-       T(every_key_of_this_version_takes_its_value), T(errors_name_file_line_key_and_what_to_do),
-       T(line_numbers_need_whole_files_but_not_a_task_for_each),
-       T(a_separator_of_sort_changes_the_default_partition_and_the_plan_shows_it),
-       T(a_spec_may_come_from_any_editor_once_all_nodes_can_read_it),
-       T(the_order_of_keys_needs_no_newer_nodes_and_any_other_does),
-       T(tasks_get_backups_unless_the_spec_says_off),
-       T(a_priority_may_be_negative_and_needs_newer_nodes),
-       T(output_may_be_compressed_once_all_nodes_can_do_it),
-       T(built_ins_that_came_later_need_nodes_that_have_them),
-       T(an_order_that_the_reduce_cannot_have_is_refused),
-       T(a_result_has_one_place_outside_of_jobs), T(a_job_names_those_that_come_first),
-       T(earlier_runs_are_kept_by_number_or_age), T(names_with_blanks_are_quoted),
-       T(what_this_version_cannot_do_is_refused_not_ignored),
-       T(functions_are_named_by_their_library),
-       T(patterns_that_would_take_all_memory_or_stack_are_refused),
-       T(a_pattern_that_may_take_for_ever_is_left_to_the_tasks), T(random_patterns_take_no_time),
-       T(random_bytes_never_do_more_than_fail), T(names_of_jobs_are_safe_in_paths))
+T_MAIN()

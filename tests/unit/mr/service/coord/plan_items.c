@@ -89,16 +89,6 @@ TEST(an_item_is_named_below_the_fixed_part_of_its_pattern)
     }
 }
 
-TEST(items_and_skipped_output_files_need_level_8)
-{
-    struct spec *each CLEANUP(spec_destroy) =
-        parse("input: /a\nmap: cat\nthen:\neach: line\nmap: :\n");
-    struct spec *files CLEANUP(spec_destroy) =
-        parse("input: /a\nsplit: file\nskip-bad: 1\nmap: cat >$MR_OUT/a\n");
-    assert_int_equal(each->level, LEVEL_8);
-    assert_int_equal(files->level, LEVEL_8);
-}
-
 TEST(keys_that_contradict_each_are_refused)
 {
     static const char *const cases[][2] = {

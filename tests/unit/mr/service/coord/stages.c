@@ -41,7 +41,6 @@ TEST(each_stage_has_keys_of_its_own)
     assert_int_equal(second->tries, 4);
     assert_int_equal(third->reduce.builtin, BUILTIN_COUNT);
     assert_int_equal(third->tries, 7);
-    assert_int_equal(second->level, LEVEL_5);
 }
 
 TEST(what_is_said_of_the_whole_job_holds_in_each_stage)

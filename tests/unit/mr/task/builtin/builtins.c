@@ -203,24 +203,6 @@ TEST(aggregates_without_one_answer_say_what_to_do)
     rig_end(&g);
 }
 
-TEST(only_new_forms_of_aggregates_need_new_nodes)
-{
-    static const struct {
-        const char *reduce;
-        unsigned level;
-    } cases[] = {{"@sum # all", LEVEL_1},
-                 {"@top 3 '@max'", LEVEL_3},
-                 {"@top 3 @distinct", LEVEL_6},
-                 {"@sum 2", LEVEL_7},
-                 {"@top 3 @sum @count", LEVEL_7}};
-    for (unsigned i = 0; i < ARRAY_LEN(cases); i++) {
-        g_autofree char *text = g_strconcat("input: /in\nreduce: ", cases[i].reduce, NULL);
-        struct spec *s CLEANUP(spec_destroy) = NULL;
-        T_OK(spec_parse("j.job", text, strlen(text), &s, NULL));
-        assert_int_equal(s->level, cases[i].level);
-    }
-}
-
 TEST(sort_u_keeps_the_first_of_equal_lines_in_all_partitions)
 {
     static const struct reduced cases[] = {
