@@ -293,9 +293,8 @@ void check_sent(struct sim_node *sn, unsigned to, struct bytes bytes)
     if (frame_parse(bytes, &f, &used) < 0)
         return;
     if (f.type == MSG_snap_delta) {
-        const size_t crc_bytes = f.type == MSG_snap_delta ? sizeof(uint32_t) : 0;
         sn->traffic.snap_bytes += bytes.n;
-        note_chunk(sn, bytes_of(f.body.p, f.body.n - crc_bytes));
+        note_chunk(sn, f.body);
     }
     if (f.type != MSG_raft_batch || dec_raft_batch(f.body, &a, &m) < 0)
         return;

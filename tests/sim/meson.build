@@ -84,6 +84,10 @@ test('sim-returns',
   executable('returns', 'returns.c',
     include_directories: root, implicit_include_directories: false, dependencies: [draw_dep, sim_dep]),
   suite: 'sim', timeout: 300)
+test('sim-floor',
+  executable('floor', 'floor.c',
+    include_directories: root, implicit_include_directories: false, dependencies: [draw_dep, sim_dep]),
+  suite: 'sim', timeout: 300)
 test('sim-linear',
   executable('sim-linear', 'linear_test.c', 'linear.c', 'model.c', 'hash.c',
     include_directories: root, implicit_include_directories: false, dependencies: [t_dep, base_dep]),

@@ -214,7 +214,6 @@ void mount_thread_run(struct sim_mount *m, struct mount_thread *t);
 
 /* --- mounts.c --- */
 
-bool mounts_have_level(const struct sim *s, unsigned level);
 struct bytes mounts_key(const struct sim_mounts *all, unsigned inode, struct arena *a);
 unsigned mounts_inode_of(const struct sim_mounts *all, struct bytes key); /* MOUNT_INODES: none */
 unsigned mounts_draw_inode(struct sim_mounts *all, uint32_t set);         /* which is not empty */

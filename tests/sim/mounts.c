@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The mounts of a run: the profile that suits them, their inodes, and what goes wrong with them. */
-#include "cluster/base/level.h"
 #include "tests/sim/mount.h"
 
 #define SHARDS      16 /* few, since moving them all is the most expensive part of a run */
@@ -64,15 +63,6 @@ void mounts_draw(struct sim *s)
     if (rng_below(r, 4) > 0)
         p->operators = 0;
     p->members &= p->operators > 0;
-}
-
-/* A real mount learns the level from one node, and may then ask any other. */
-bool mounts_have_level(const struct sim *s, unsigned level)
-{
-    for (unsigned i = 0; i < s->n; i++)
-        if (s->nodes[i].node && node_level(s->nodes[i].node) >= level)
-            return true;
-    return false;
 }
 
 /* --- inodes ----------------------------------------------------------------------------------- */

@@ -530,6 +530,22 @@ static bool costs_connection(struct sim *s, const struct sim_conn *c, struct byt
            (frame_type(frame) == MSG_snap_delta && rng_chance(r, p->snap_break));
 }
 
+static void post_hello(struct sim_conn *c, struct bytes frame)
+{
+    struct sim *s = c->sim;
+    const char *software = s->software && c->node && c->end > 0 ? s->software(c->node, c->end) : NULL;
+    CLEANUP(arena_finish) struct arena a = {0};
+    CLEANUP(enc_finish) struct enc e = {0};
+    struct msg_hello hello;
+    if (software &&
+        dec_hello(bytes_of(frame.p + FRAME_HEAD, frame.n - FRAME_HEAD), &a, &hello) == 0) {
+        hello.software = bytes_str(software);
+        FRAME(&e, hello, 0, &hello);
+        frame = enc_view(&e);
+    }
+    net_post_frame(c->other, frame, false, net_delay(s));
+}
+
 static int op_send(struct net_conn *nc, struct bytes frame)
 {
     struct sim_conn *c = conn_of(nc);
@@ -552,6 +568,8 @@ static int op_send(struct net_conn *nc, struct bytes frame)
     }
     if (frame_type(frame) == MSG_raft_batch)
         net_send_raft(s, c->other, frame);
+    else if (frame_type(frame) == MSG_hello)
+        post_hello(c, frame);
     else if (frame_type(frame) == MSG_snapshot_mark)
         net_post_frame(c->other, frame, false, net_delay(s) + snapshots_delay_mark(s));
     else

@@ -345,6 +345,8 @@ struct sim {
     void (*on_message)(struct sim_node *sn, unsigned to, const struct raft_wire *m);
     bool (*loses)(struct sim *s, const struct raft_wire *m);
     void (*on_log)(struct sim_node *sn, const char *text); /* a script's */
+    /* A script's: what the node's hello to another one says of its program; NULL: the truth. */
+    const char *(*software)(const struct sim_node *sn, unsigned to);
     void *user;
 };
 
