@@ -60,8 +60,7 @@ timed() { # COMMAND...: prints its seconds
 
 # --- clusters ---
 
-has_level() { raftfs_ctl status --json | jq -e '.level >= 6'; }
-start() { system_start "$1" && wait_for 60 has_level || fail "$1 does not start"; }
+start() { system_start "$1" || fail "$1 does not start"; }
 stop() { system_stop || fail "the cluster does not stop"; }
 remount() { sync "$at" && system_remount || fail "cannot remount"; }
 

@@ -24,11 +24,6 @@ job_fails_with() { # NAME TEXT
     grep -qF -- "$2" "mnt/jobs/$1/error" || fail "$1: $(cat "mnt/jobs/$1/error")"
     expect_fail "$bin/mr/local/raftfs-run" -m mnt "$1.job" -- "$2"
 }
-# A new store refuses a key until it has reached the feature level of that key. This works with any release.
-await_key() { # MOUNT LINE
-    echo a >"$1/probe" && printf '%s\n' 'input: /probe' 'map: true' 'mode: check' "$2" >probe.job &&
-        wait_for 120 cp probe.job "$1/jobs/" || fail "$2 on $1: $(cat "$1/jobs/last-error")"
-}
 word_count() { printf 'input: /in\nmap: @words\nreduce: %s\n' "$1"; } # REDUCE
 wait_says() { # JOB-DIRECTORY PATTERN
     timeout 100 cat "$1/wait" >said 2>&1

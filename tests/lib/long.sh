@@ -36,7 +36,7 @@ run_part() { # PART
     programs) new_seeds && long_forms '^705' RAFTFS_FAULTS=100 ;;
     seeds) new_seeds && short_forms && meson_part unit trace sim plain course && shell_part "$(seeded_tests)" ;;
     simulator) new_seeds && build_plain && once sim:soak 'tests/sim/main.c tests/sim/soak' sh "$top/tests/sim/soak" 600 ;;
-    upgrades) new_seeds && long_forms '^(291|472|653|664|686|[89])' ;;
+    upgrades) new_seeds && long_forms '^(653|[89])' ;;
     outside-ci) new_seeds && short_forms && tiers=long && shell_part . ;;
     readme) for system in debian12 debian13; do platform $system readme 'README.md tests/demo.sh'; done ;;
     debian12 | debian13) platform "$1" tests 'README.md man/* tests/*' ;;

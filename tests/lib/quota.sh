@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # quota.sh - what the shell tests of quotas share. Sourced after sh/lib.sh.
 #
-#   limit DIR bytes|files VALUE   sets a limit, as soon as the cluster's feature level allows that
+#   limit DIR bytes|files VALUE   sets a limit
 #   listed MOUNT PATH             prints the fields of that quota in .raftfs/quotas, without the path
 #   is_exact MOUNT PATH           its tree is counted, and the usage is what find(1) and getfattr(1) add up
 # shellcheck shell=sh

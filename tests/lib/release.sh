@@ -4,14 +4,14 @@
 # That takes a minute. Without COMMIT it builds those of --list, the newest first.
 # release.sh BUILD COMMIT --optimised - compiles them as for users, in BUILD/released/COMMIT--optimised, for benchmarks.
 # release.sh --list [LEVEL] - prints the releases that the tier tests, from LEVEL on: all of data/releases with
-# RAFTFS_TIER=long, else the first and the last two.
+# RAFTFS_TIER=long, else only the last.
 set -u
 . "$(dirname "$0")/prepare.sh"
 top=$(cd "$(dirname "$0")/../.." && pwd)
 if [ "$1" = --list ]; then
     exec awk -v tier="${RAFTFS_TIER:-}" -v least="${2:-1}" '
         !/^#/ { commit[++n] = $1; level[n] = $2 }
-        END { for (i = 1; i <= n; i++) if (level[i] >= least && (tier == "long" || i == 1 || i >= n - 1)) print commit[i] }
+        END { for (i = 1; i <= n; i++) if (level[i] >= least && (tier == "long" || i == n)) print commit[i] }
     ' "$top/tests/data/releases"
 elif [ $# = 1 ]; then
     sh "$0" --list | tac | xargs -n 1 sh "$0" "$1"

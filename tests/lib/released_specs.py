@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""released_specs.py SEED COUNT COMMIT... PRESENT - runs the same jobs on mounts of releases, named by commit, and of this tree.
+"""released_specs.py SEED COUNT RELEASED PRESENT - runs the same jobs on a mount of the last release, and on one of this tree.
 
-It runs all written cases, and COUNT generated ones. The present program must give what a case expects. A release may
-give something else only for a reason of this file, which the case names. Prints each such difference.
+It runs all written cases, and COUNT generated ones. The present program must give what a case expects. The release may
+give something else only if the case has a reason. Prints each such difference.
 """
 import collections
 import concurrent.futures
@@ -16,29 +16,12 @@ import sys
 import tarfile
 
 FAILS = 'an error'
-ANY = 'the same as the releases'
-
-# The release failed, or was wrong.
-GUESSED = 'refused for the text of a command'
-SUSPECTED = 'refused for a suspicion that the data does not confirm'
-MIXED = 'mixed or refused files whose columns differ in order'
-NEW_KEY = 'had no such key'
-WRONG = 'gave a wrong result'
-LOCKED_OUT = "kept root's jobs from root's private results"
-EXPOSED = 'showed all users a result that was published in a closed directory'
-TWICE = 'stored a private result twice'
-NO_RESUME = 'could not resume a batch, or not with a higher limit'
-DROPPED = 'dropped the results of deleted inputs in a resume'
-# The release could be right.
-WARNS = 'refused a mistake that cannot be told from a right job, and now gets a warning'
-ONE_ORDER = "gave a command each file's own order, for which there is skip-lines"
-AMBIGUOUS = 'chose one of two readings that the data allows; the error says how to ask for it'
-BLANK_ROWS = 'skipped the blank lines of a single column, which are rows since 0.4.0'
-LIMITS = 'did not apply the key disk to built-ins'
+ANY = 'the same as the release'
 
 # In `spec`, " / " ends a line and % is the directory of the files. `says` is in the error, or in a warning.
 # The directory %.home has mode 700. `then` takes the job's directory once the job has ended, and returns the outcome.
-Case = collections.namedtuple('Case', 'files spec want third fourth says fifth sixth then', defaults=(None,) * 6)
+# `differs` says why the last release gives something else; each release removes these reasons.
+Case = collections.namedtuple('Case', 'files spec want says then differs', defaults=(None,) * 3)
 
 CSV = 'format: csv / header: yes'
 NEXT = f'then: / {CSV}'
@@ -59,16 +42,16 @@ def archive():
     return {'a': packed.getvalue()}
 
 
-def where(condition, rows, want, *rest, **named):
-    return Case({'a': 'k\n' + rows}, f'{CSV} / where: {condition} / map: @select k', want, *rest, **named)
+def where(condition, rows, want, **named):
+    return Case({'a': 'k\n' + rows}, f'{CSV} / where: {condition} / map: @select k', want, **named)
 
 
 def items(files, spec, want, **named):
-    return Case(files, 'each: ' + spec, want, NEW_KEY, NEW_KEY, **named)
+    return Case(files, 'each: ' + spec, want, **named)
 
 
-def unchanged(data, **named):
-    return Case({'a': data}, 'map: wc -c', f'{len(data)}\n', WRONG, WRONG, **named)
+def unchanged(data):
+    return Case({'a': data}, 'map: wc -c', f'{len(data)}\n')
 
 
 def read_by_next_job(job):
@@ -93,82 +76,80 @@ def resumed(spec, want, change=lambda file: None, limits='', **named):
         except OSError:
             return FAILS, job.with_name('last-error').read_text('utf-8')
         return outcome(job)
-    return items({'a': '1\n', 'b': 'x\n', 'c': '3\n'}, spec + ' / tries: 1', want, fifth=NO_RESUME, then=resume, **named)
+    return items({'a': '1\n', 'b': 'x\n', 'c': '3\n'}, spec + ' / tries: 1', want, then=resume, **named)
 
 
 WRITTEN = [
     Case({'a': 'to be or not to be\n'}, 'map: @words / reduce: @top 2', 'be\t2\nto\t2\n'),
     Case({'a': gzip.compress(b'x\n')}, 'map: zcat | sort', 'x\n'),
     Case({'a.gz': gzip.compress(b'x\n')}, 'map: zcat | wc -l', FAILS),
-    Case({'a.gz': gzip.compress(b'x\n')}, 'files: %/a.gz / map: zcat a.gz; cat', 'x\nx\n', GUESSED, GUESSED),
+    Case({'a.gz': gzip.compress(b'x\n')}, 'files: %/a.gz / map: zcat a.gz; cat', 'x\nx\n'),
     Case({'a': 'x\n', 's': '#!/bin/sh\ntr x y\n'}, 'input: %/a / map: %/s', 'y\n'),
-    Case({'a': 'x\n'}, 'map: cat # no MR_OUT / then: / map: cat', 'x\n', GUESSED, GUESSED),
-    Case({'a': 'x\n'}, 'feed: files / map: cat i?/*', 'x\n', NEW_KEY, GUESSED),
-    Case({'a': '{"k":1}\n'}, 'format: jsonl / feed: files / map: @select .k / reduce: cat in/*', '1\n', NEW_KEY),
-    Case(archive(), 'map: grep -ac ERROR', '1\n', None, GUESSED, 'not text'),
-    Case(archive(), 'map: @grep ^ERROR', FAILS, WRONG),
+    Case({'a': 'x\n'}, 'map: cat # no MR_OUT / then: / map: cat', 'x\n'),
+    Case({'a': 'x\n'}, 'feed: files / map: cat i?/*', 'x\n'),
+    Case({'a': '{"k":1}\n'}, 'format: jsonl / feed: files / map: @select .k / reduce: cat in/*', '1\n'),
+    Case(archive(), 'map: grep -ac ERROR', '1\n', says='not text'),
+    Case(archive(), 'map: @grep ^ERROR', FAILS),
     # Headers between stages.
-    Case(SALES, f'{CSV} / files: %/.names / reduce: cat ".names" - / {NEXT} / reduce: @count', 'Oslo,1\nRome,2\n',
-         None, GUESSED),
-    Case(SALES, f'{CSV} / map: cat / {NEXT} / reduce: @count', FAILS, WRONG, says='out-columns'),
-    Case(SALES, f'{CSV} / map: tr a-z A-Z / {NEXT} / map: cat', 'OSLO,2\nROME,3\n', None, WARNS, 'out-columns'),
-    Case({'a': 'x,y\nk,v\na,1\n'}, f'{CSV} / map: cat / {NEXT} / map: @select v', '1\n', None, GUESSED),
-    Case({'a': '# GDP\nland,2025\nDE,4\n'}, 'format: csv / header: 2 / map: @select 2', '4\n', None, SUSPECTED, 'a row'),
+    Case(SALES, f'{CSV} / files: %/.names / reduce: cat ".names" - / {NEXT} / reduce: @count', 'Oslo,1\nRome,2\n'),
+    Case(SALES, f'{CSV} / map: cat / {NEXT} / reduce: @count', FAILS, says='out-columns'),
+    Case(SALES, f'{CSV} / map: tr a-z A-Z / {NEXT} / map: cat', 'OSLO,2\nROME,3\n', says='out-columns'),
+    Case({'a': 'x,y\nk,v\na,1\n'}, f'{CSV} / map: cat / {NEXT} / map: @select v', '1\n'),
+    Case({'a': '# GDP\nland,2025\nDE,4\n'}, 'format: csv / header: 2 / map: @select 2', '4\n', says='a row'),
     # The order of columns.
-    Case(SWAPPED, f'{CSV} / map: awk \'BEGIN {{ FS = "," }} {{ print $1 }}\'', '1\n2\n', MIXED, MIXED, 'column order'),
+    Case(SWAPPED, f'{CSV} / map: awk \'BEGIN {{ FS = "," }} {{ print $1 }}\'', '1\n2\n', says='column order'),
     Case({'a': 'x,y\n5,0\n0,5\n', 'b': 'y,x\n7,0\n0,7\n'},
-         f'{CSV} / split: file / map: awk \'BEGIN {{ FS = "," }} {{ print $NR }}\'', '5\n5\n0\n0\n', ONE_ORDER, ONE_ORDER, 'skip-lines'),
-    Case(SWAPPED, f'{CSV} / reduce: cat', '1,10\n2,20\n', MIXED, MIXED),
-    Case(SWAPPED, f'{CSV} / map: case $MR_INPUT in */a) cut -d, -f1;; *) cut -d, -f2;; esac', '1\n20\n',
-         ONE_ORDER, ONE_ORDER, 'skip-lines'),
+         f'{CSV} / split: file / map: awk \'BEGIN {{ FS = "," }} {{ print $NR }}\'', '5\n5\n0\n0\n', says='skip-lines'),
+    Case(SWAPPED, f'{CSV} / reduce: cat', '1,10\n2,20\n'),
+    Case(SWAPPED, f'{CSV} / map: case $MR_INPUT in */a) cut -d, -f1;; *) cut -d, -f2;; esac', '1\n20\n', says='skip-lines'),
     Case(SWAPPED, 'input: %/a %/b / sep: , / header: yes / map: cat / reduce: @join -v 2', '20,2\n'),
-    Case({**SWAPPED, 'b': 'tax,id,price\n0,2,20\n'}, f'{CSV} / map: cut -d, -f1', '1\n0\n', None, WARNS, 'columns differ'),
-    Case(SWAPPED, f'{CSV} / map: @select 1', FAILS, AMBIGUOUS),
+    Case({**SWAPPED, 'b': 'tax,id,price\n0,2,20\n'}, f'{CSV} / map: cut -d, -f1', '1\n0\n', says='columns differ'),
+    Case(SWAPPED, f'{CSV} / map: @select 1', FAILS),
     # Later stages without sep.
-    Case(SEMICOLONS, f'{PAIRS} / reduce: @top 1', 'Rome;ann\t2\n', None, SUSPECTED),
-    Case(SEMICOLONS, f'{PAIRS} / where: 1 = "Oslo;bob" / map: @select 1', 'Oslo;bob\n', None, SUSPECTED),
-    Case(SEMICOLONS, f'{PAIRS} / reduce: @sort -u -k1,1', 'Oslo;bob\nRome;ann\n', None, SUSPECTED),
-    Case(SEMICOLONS, f'{PAIRS} / reduce: @sort -k2,2r', FAILS, WRONG, says='set sep'),
+    Case(SEMICOLONS, f'{PAIRS} / reduce: @top 1', 'Rome;ann\t2\n'),
+    Case(SEMICOLONS, f'{PAIRS} / where: 1 = "Oslo;bob" / map: @select 1', 'Oslo;bob\n'),
+    Case(SEMICOLONS, f'{PAIRS} / reduce: @sort -u -k1,1', 'Oslo;bob\nRome;ann\n'),
+    Case(SEMICOLONS, f'{PAIRS} / reduce: @sort -k2,2r', FAILS, says='set sep'),
     Case(SEMICOLONS, f'{PAIRS} / reduce: @distinct', FAILS, says='set sep'),
-    Case(SEMICOLONS, f'{PAIRS} / sep: ; / reduce: @sort -u -k1,1 -k3,3', 'Oslo;bob\nRome;ann\n', None, SUSPECTED, 'no field'),
+    Case(SEMICOLONS, f'{PAIRS} / sep: ; / reduce: @sort -u -k1,1 -k3,3', 'Oslo;bob\nRome;ann\n', says='no field'),
     Case({'a': 'x\t1\n', 'b': 'no data\n'}, 'split: file / map: cat / then: / split: file / reduce: @sort -k2,2',
-         'no data\nx\t1\n', None, SUSPECTED),
+         'no data\nx\t1\n'),
     # Constants.
-    where('k = "a\u00a0b"', 'a b\na\u00a0b\n', 'a\u00a0b\n', None, SUSPECTED),
-    where('k != "1\u20132"', '1-2\n', '1-2\n', None, SUSPECTED),
-    where('k >= "a\u00a0b"', 'a\nb\n', 'b\n', None, SUSPECTED),
-    where('k = a\u00a0b', 'c\na\u00a0b\n', 'a\u00a0b\n', None, SUSPECTED),
-    where('k = 1\u20132', '1-2\n1\u20132\n', FAILS, AMBIGUOUS, says='in quotes'),
-    where('k=>50K', '<=50K\n>50K\n', '>50K\n', None, SUSPECTED),
-    where('k = >2', '3\n>2\n', '>2\n', None, SUSPECTED),
-    where('k ~ a&&b', 'a\na&&b\n', 'a&&b\n', None, SUSPECTED),
-    where('k=>5', '4\n6\n', FAILS, WRONG, says='is not one of'),
-    Case({'a': 'k\tn\u00a0a\n'}, 'null: n\u00a0a / map: @select 1 2', 'k\t\n', None, SUSPECTED, 'U+00A0'),
-    where('k=>50K', 'a\n', FAILS, AMBIGUOUS, says='in quotes'),
-    where('k > "2026-09-01 12:00+02"', '2026-09-01 11:00Z\n', '2026-09-01 11:00Z\n', WRONG),
+    where('k = "a\u00a0b"', 'a b\na\u00a0b\n', 'a\u00a0b\n'),
+    where('k != "1\u20132"', '1-2\n', '1-2\n'),
+    where('k >= "a\u00a0b"', 'a\nb\n', 'b\n'),
+    where('k = a\u00a0b', 'c\na\u00a0b\n', 'a\u00a0b\n'),
+    where('k = 1\u20132', '1-2\n1\u20132\n', FAILS, says='in quotes'),
+    where('k=>50K', '<=50K\n>50K\n', '>50K\n'),
+    where('k = >2', '3\n>2\n', '>2\n'),
+    where('k ~ a&&b', 'a\na&&b\n', 'a&&b\n'),
+    where('k=>5', '4\n6\n', FAILS, says='is not one of'),
+    Case({'a': 'k\tn\u00a0a\n'}, 'null: n\u00a0a / map: @select 1 2', 'k\t\n', says='U+00A0'),
+    where('k=>50K', 'a\n', FAILS, says='in quotes'),
+    where('k > "2026-09-01 12:00+02"', '2026-09-01 11:00Z\n', '2026-09-01 11:00Z\n'),
     # Tables.
-    Case({'a': 'k\na\n\n'}, f'{CSV} / map: @select - / reduce: @count', '2\n', BLANK_ROWS),
-    Case({'a': 'k, n\n"a", "b"\n'}, f'{CSV} / map: @select n', 'b\n', WRONG),
-    Case({'a': 'not set\n'}, 'null: "not set" / map: @select 1', FAILS, WRONG),
-    Case({'a': '"a \\"b\\"",1\n'}, 'format: csv / reduce: @count', FAILS, WRONG, says='backslash'),
+    Case({'a': 'k\na\n\n'}, f'{CSV} / map: @select - / reduce: @count', '2\n'),
+    Case({'a': 'k, n\n"a", "b"\n'}, f'{CSV} / map: @select n', 'b\n'),
+    Case({'a': 'not set\n'}, 'null: "not set" / map: @select 1', FAILS),
+    Case({'a': '"a \\"b\\"",1\n'}, 'format: csv / reduce: @count', FAILS, says='backslash'),
     Case({'a': 'USER PID CMD\nann 1 sh\nbob 2 ls -l\n'}, 'sep: BLANKS / header: yes / map: @select PID', '1\n2\n',
-         None, SUSPECTED, 'number of fields'),
-    Case({'a': 'x y\n1 4 10\n'}, 'sep: BLANKS / header: yes / map: @select x', FAILS, AMBIGUOUS),
-    Case({'a': '1, "a"\n'}, 'format: csv / map: @select 2', FAILS, AMBIGUOUS, says='trim: no'),
-    Case({'a': 'k\t1\n', 'b': 'k\t2\n'}, 'input: %/* %/b / reduce: @join', FAILS, WRONG),
-    Case({'a.gz': gzip.compress((b'x' * 999 + b'\n') * 1500)}, 'disk: 1M / tries: 1 / map: @identity', FAILS, LIMITS),
+         says='number of fields'),
+    Case({'a': 'x y\n1 4 10\n'}, 'sep: BLANKS / header: yes / map: @select x', FAILS),
+    Case({'a': '1, "a"\n'}, 'format: csv / map: @select 2', FAILS, says='trim: no'),
+    Case({'a': 'k\t1\n', 'b': 'k\t2\n'}, 'input: %/* %/b / reduce: @join', FAILS),
+    Case({'a.gz': gzip.compress((b'x' * 999 + b'\n') * 1500)}, 'disk: 1M / tries: 1 / map: @identity', FAILS),
     # Text and binary files.
-    Case({'a': NESTED}, "skip-bad: 1 / map: awk '/^2/ { exit 1 } { print substr($0, 1, 1) }'", '1\n3\n', fifth=WRONG),
-    Case({'a': NESTED[:-1]}, 'map: wc -l', '3\n', fifth=WRONG),
+    Case({'a': NESTED}, "skip-bad: 1 / map: awk '/^2/ { exit 1 } { print substr($0, 1, 1) }'", '1\n3\n'),
+    Case({'a': NESTED[:-1]}, 'map: wc -l', '3\n'),
     unchanged(b'\xff\xd8\xff\xe0\0\x10JFIF\0\1'),
-    unchanged(b'\n\5alice\x12\4Rome', sixth=WRONG),
-    unchanged(b'\n\3ann\x12\3Ulm', fifth=WRONG, sixth=WRONG),
-    unchanged(b'\x82\xa2id\1\xa1n\4', sixth=WRONG),
-    Case({'a.gz': gzip.compress(b'\n\5alice\x12\4Rome')}, 'map: wc -c', '13\n', WRONG, WRONG, sixth=WRONG),
+    unchanged(b'\n\5alice\x12\4Rome'),
+    unchanged(b'\n\3ann\x12\3Ulm'),
+    unchanged(b'\x82\xa2id\1\xa1n\4'),
+    Case({'a.gz': gzip.compress(b'\n\5alice\x12\4Rome')}, 'map: wc -c', '13\n'),
     # Private jobs.
-    Case({'a': 'x\n'}, PRIVATE, 'closed', EXPOSED, EXPOSED, fifth=EXPOSED, then=seen_by_others),
-    Case({'a': 'x\n'}, PRIVATE, 'linked', sixth=TWICE, then=storage),
-    Case({'a': 'x\n'}, PRIVATE, 'x\n', sixth=None if os.geteuid() else LOCKED_OUT, then=read_by_next_job),
+    Case({'a': 'x\n'}, PRIVATE, 'closed', then=seen_by_others),
+    Case({'a': 'x\n'}, PRIVATE, 'linked', then=storage),
+    Case({'a': 'x\n'}, PRIVATE, 'x\n', then=read_by_next_job),
     # Items.
     items({'a': 'x', 'b': '', 'c.gz': 'xyz'}, 'file / map: wc -c <"$1"', '1\n0\n3\n'),
     items({'a': 'x\n', 'part-1': 'y\n'}, 'file / map: tr xy XY <"$1" >"$2"', 'Y\na: X\n'),
@@ -181,11 +162,11 @@ WRITTEN = [
     items({'a': 'x y\n', 'b': 'z\n'}, 'file / skip-bad: 3 / map: wc -w <"$1" / then: / reduce: @sort -n / output: %.home/out',
           '1\n2\n'),
     # Resumed batches.
-    resumed('file / skip-bad: 1 / map: grep -v x "$1" >"$2"', 'a: 1\nc: 3\n', os.unlink, sixth=DROPPED),
+    resumed('file / skip-bad: 1 / map: grep -v x "$1" >"$2"', 'a: 1\nc: 3\n', os.unlink),
     resumed('file / skip-bad: 1 / map: grep -v x "$1" >"$2"', 'c: 3\nd: 1\n', lambda a: a.rename(a.with_name('d'))),
     resumed('file / skip-bad: 1 / every: 1h / map: grep -v x "$1"', '3\n', os.unlink),
     resumed('line / skip-bad: 1 / map: factor "$1"', '3: 3\n', os.unlink),
-    resumed('file / map: grep -v x "$1"', '1\n3\n', limits='skip-bad: 1', sixth=NO_RESUME),
+    resumed('file / map: grep -v x "$1"', '1\n3\n', limits='skip-bad: 1'),
     # Incremental jobs with their output inside their input.
     items({'a': 'x\n'}, 'file / map: tr x y <"$1" >"$2.txt" / every: 1h / output: %/made', 'a.txt: y\n'),
     Case({'a': 'x\nx\n'}, 'reduce: @count / every: 1h / output: %/counts', 'x\t2\n'),
@@ -203,18 +184,17 @@ def sales(rng, cities=('Rome', 'Oslo', 'New York', 'Köln')):
 
 
 def shuffled_columns(rng):
-    """A command prints the amounts. If it finds them by the header, the releases were right, too."""
+    """A command prints the amounts. It finds them by their position, or by the header."""
     sep, keys = rng.choice([(',', 'format: csv'), (';', 'format: csv / sep: ;'), ('|', 'sep: |')])
     by_header = (f'python3 -Sc \'import csv, os, sys; names, = csv.reader([os.environ["MR_HEADER"]], delimiter="{sep}"); '
                  f'[print(r["amount"]) for r in csv.DictReader(sys.stdin, names, delimiter="{sep}")]\'')
-    command, third, fourth = rng.choice([
-        (f"cut -d'{sep}' -f3", MIXED, MIXED),
-        (f"awk -v 'FS={sep}' '{{ print $NF }}'", MIXED, MIXED),
-        (f"while IFS='{sep}' read a b c; do echo $c; done", MIXED, MIXED),
-        (f"echo n; awk -F'{sep}' 'FNR == 1 {{ for (i = 1; $i != \"amount\"; i++); next }} {{ print $i }}' in/* / feed: files",
-         NEW_KEY, None),
-        (by_header, None, None),
-        (by_header, None, None)])
+    command = rng.choice([
+        f"cut -d'{sep}' -f3",
+        f"awk -v 'FS={sep}' '{{ print $NF }}'",
+        f"while IFS='{sep}' read a b c; do echo $c; done",
+        f"echo n; awk -F'{sep}' 'FNR == 1 {{ for (i = 1; $i != \"amount\"; i++); next }} {{ print $i }}' in/* / feed: files",
+        by_header,
+        by_header])
     files, want, order, reordered = {}, '', [0, 1, 2], False
     for name in 'abc':
         rows = sales(rng, [f'a{sep}b', 'a "b"', '', 'a\nb' if 'csv' in keys else 'c']) if command == by_header else sales(rng)
@@ -224,7 +204,7 @@ def shuffled_columns(rng):
         reordered |= order != sorted(order)
         rng.shuffle(order)
     split = rng.choice(['1K', '1M', 'file'])
-    return Case(files, f'{keys} / header: yes / split: {split} / map: {command}', want, third, fourth,
+    return Case(files, f'{keys} / header: yes / split: {split} / map: {command}', want,
                 'column order' if reordered and (command != by_header or split == 'file') else None)
 
 
@@ -238,7 +218,7 @@ def printed_header(rng):
     reads = rng.choice([f'@select {names[:4]}', '@select 1', 'cut -d, -f1', '@identity'])
     files = {'a': table([('city', 'user', 'amount'), *rows]), '.names': names + '\n', '.s': 'cat .names -'}
     spec = f'{CSV} / files: %/.names %/.s / {rng.choice(["map", "reduce"])}: {command} / {NEXT} / map: {reads} / reduce: @count'
-    return Case(files, spec, table(sorted(collections.Counter(row[0] for row in rows).items())), None, GUESSED)
+    return Case(files, spec, table(sorted(collections.Counter(row[0] for row in rows).items())))
 
 
 def ordinary(rng):
@@ -253,7 +233,7 @@ def ordinary(rng):
     if later:
         lines += ['then:', '' if whole_lines else keys, later]
     files = {name: table(header + sales(rng), sep) for name in 'ab'}
-    return Case(files, ' / '.join(lines), ANY, None, SUSPECTED if whole_lines else None)
+    return Case(files, ' / '.join(lines), ANY)
 
 
 def run(mount, name, case):
@@ -286,22 +266,19 @@ def outcome(job):
     return b''.join(part.read_bytes() for part in parts).decode() + extra, '\n'.join(warnings)
 
 
-def compare(case, commits, outcomes, allowed):
+def compare(case, released, present, allowed):
     """Yields what is wrong."""
-    *releases, (got, said) = outcomes
+    (theirs, why), (got, said) = released, present
     if got == FAILS if case.want == ANY else got != case.want:
         yield f'expected {case.want[:200]!r}, got {got[:200]!r} {said}'
     if case.says not in said if case.says else said and got != FAILS:
         yield f'expected the message {case.says!r}, got {said!r}'
-    for release, (theirs, why) in zip(commits, releases):
-        reason = {'8a6a4542': case.third, '5368616e': case.fourth, '6b41d847': case.fifth, 'bffc5595': case.sixth}.get(release)
-        only_refusal = reason in (GUESSED, SUSPECTED, NEW_KEY, WARNS, LOCKED_OUT, NO_RESUME)
-        if theirs != got and reason and (theirs == FAILS or not only_refusal):
-            allowed[f'{release} {reason}'].append(case.spec)
-        elif theirs != got:
-            yield f'{release} gives {theirs[:200]!r} {why}, not {got[:200]!r}'
-        elif reason and case in WRITTEN:
-            yield f'{release} does not differ, so remove the reason'
+    if theirs != got and case.differs:
+        allowed[case.differs].append(case.spec)
+    elif theirs != got:
+        yield f'the release gives {theirs[:200]!r} {why}, not {got[:200]!r}'
+    elif case.differs and case in WRITTEN:
+        yield 'the release does not differ, so remove the reason'
 
 
 def main():
@@ -312,8 +289,7 @@ def main():
     with concurrent.futures.ThreadPoolExecutor() as pool:
         outcomes = pool.map(lambda m: [run(pathlib.Path(m), f'j{i}', case) for i, case in enumerate(cases)], mounts)
     allowed = collections.defaultdict(list)
-    faults = [f'{case.spec}\n    {fault}' for case, *all in zip(cases, *outcomes)
-              for fault in compare(case, mounts[:-1], all, allowed)]
+    faults = [f'{case.spec}\n    {fault}' for case, *both in zip(cases, *outcomes) for fault in compare(case, *both, allowed)]
     for reason, specs in sorted(allowed.items()):
         print(f'{reason}:', *specs, sep='\n    ')
     print(f'{len(cases)} specs, {len(faults)} faults', *faults, sep='\n')

@@ -3,7 +3,8 @@
 #
 # The machines see two builds, `first` and `next`, as /run/work/NAME.tar.gz, and unpacked in /run/work/NAME.
 #
-#   start_cluster N             boots N machines with `first`. 1 to 3 have a node and /mnt/kv; 4 has an administrator's key
+#   add_released_archive        after need_last_release: they see a third build, `released`, packed by that release
+#   start_cluster N [NAME]      boots N machines with `first`, or that build. 1 to 3 have a node and /mnt/kv; 4 has an administrator's key
 #   roll_until K STEP OPTION    starts a roll, and holds it before that step, for kill_roll or continue_to_failure
 #   roll K [OPTION...]          runs it on machine K, with its output in roll.log
 #   roll_fails TEXT K [OPTION...]
@@ -12,11 +13,21 @@
 
 # shellcheck shell=sh disable=SC2154,SC2016,SC2034 # sh/lib.sh sets variables; the machines expand the commands
 . "$top/tests/lib/systemd_machines.sh"
+share_archive() { # NAME FILE
+    mkdir "$shared/$1" && cp "$2" "$shared/$1.tar.gz" && tar -xzf "$2" --strip-components 1 -C "$shared/$1" || fail "unpack $2"
+}
 for label in first next; do
     archive=$(sh "$top/tests/lib/archive.sh" "$bin" $label) || exit
-    mkdir "$shared/$label" && cp "$archive" "$shared/$label.tar.gz" &&
-        tar -xzf "$archive" --strip-components 1 -C "$shared/$label" || fail "unpack $archive"
+    share_archive $label "$archive"
 done
+add_released_archive() {
+    (
+        flock 8 && cd "$release_bin" || exit 1
+        [ -e archive/packed ] ||
+            { ninja mr/local/raftfs-run && sh "$release_bin.source/cluster/archive/pack.sh" . archive && touch archive/packed; }
+    ) 8>"$release_bin.lock" >>setup.log 2>&1 || fail "pack the last release"
+    share_archive released "$release_bin"/archive/*.tar.gz
+}
 
 build_of() { sed -n 's/^build=//p' "$shared/$1/build-info"; }
 roll() (k=$1 && shift && on "$k" "${roll_ctl:-raftfsctl} upgrade roll --ssh $*" >roll.log 2>&1)
@@ -71,7 +82,7 @@ init_cluster() {
 }
 start_cluster() {
     boot_machines "$1"
-    for k in $machines; do on "$k" /run/work/first/install >>setup.log || fail "install"; done
+    for k in $machines; do on "$k" "/run/work/${2:-first}/install" >>setup.log || fail "install"; done
     init_cluster
     [ "$1" = 3 ] || on 1 raftfsctl cert add ops --admin --ssh=host4 >>setup.log 2>&1 || fail "add an administrator"
 }

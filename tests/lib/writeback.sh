@@ -22,9 +22,9 @@ say "replay: RAFTFS_SEED=$RAFTFS_SEED sh $0"
 
 history() { "$python" "$top/tests/lib/history.py" "$@"; }
 
-# A new cluster raises its feature level and moves its shards to their groups. Until then the option does little.
+# A new cluster moves its shards to their groups. Until then the option does little.
 cluster_has_settled() {
-    ctl status --json | jq -e --arg groups "$groups" '.level >= 7 and .shards_moving == 0 and ($groups == "" or .config > 0)'
+    ctl status --json | jq -e --arg groups "$groups" '.shards_moving == 0 and ($groups == "" or .config > 0)'
 }
 writeback_mount() {
     name=$1

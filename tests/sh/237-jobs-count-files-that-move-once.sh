@@ -6,7 +6,7 @@
 need_fuse
 groups=2
 cluster_start 1
-ctl health --wait >/dev/null || fail "health" # snapshots need the newest level
+ctl health --wait >/dev/null || fail "health"
 cluster_mount mnt || fail "mount"
 
 for d in $(seq 10 29); do mkdir -p "mnt/spool/$d" && echo x >"mnt/spool/$d/$d" || fail "write"; done

@@ -10,7 +10,7 @@ command -v curl >/dev/null || skip "no curl"
 cp=${RAFTFS_CP:-cp}
 groups=2
 cluster_start 1
-ctl health --wait >/dev/null || fail "health" # clones need the newest level
+ctl health --wait >/dev/null || fail "health"
 port=$(free_port)
 cluster_mount a -o "http=127.0.0.1:$port" && cluster_mount b || fail "mount"
 written() { curl -sf "http://127.0.0.1:$port/metrics" | awk '/^raftfs_written_bytes_total/ { printf "%d\n", $2 }'; }

@@ -11,8 +11,6 @@ steal() { # NAME: its files, as stolen.*
     raftfsctl -c stolen.conf put 7:key value || fail "the copy does not work"
 }
 is_shut_out() { expect_fail raftfsctl -c stolen.conf --timeout 1 put 7:key value -- "revoked"; }
-level_has_risen() { ctl status --json | jq -e '.level >= 5'; }
-wait_for 20 level_has_risen || fail "the level stays low"
 
 say "the only administrator gets a new key"
 steal admin

@@ -6,10 +6,8 @@
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/transfer.sh"
 need_fuse
-slack=0
-if [ -n "${RELEASE:-}" ]; then # the cluster runs that release, and n3 is upgraded while it is away
-    need_release "$RELEASE"
-    slack=32 # MiB: it sends whole page files, of which the first and the last have old pages too
+if [ "${LEADER:-}" = released ]; then # the cluster runs the last release, and n3 is upgraded while it is away
+    need_last_release
     # shellcheck disable=SC2034 # transfer.sh reads it
     PATH=$released newest=$its_level
 fi
@@ -34,7 +32,7 @@ PATH=${present:-$PATH}
 node_start 3
 wait_for 60 grep -q snapshot-installed n3.log || fail "n3 gets no snapshot"
 say "n3 was sent $(counter 3 snapshot_bytes_received) bytes for $files MiB"
-! has_more 3 snapshot_bytes_received $((files / 5 + slack)) || fail "n3 was sent what it had"
+! has_more 3 snapshot_bytes_received $((files / 5)) || fail "n3 was sent what it had"
 all_equal
 
 say "n3 serves all files"

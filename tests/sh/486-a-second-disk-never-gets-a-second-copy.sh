@@ -24,8 +24,6 @@ init cluster --node "n3=127.0.0.3:$port"
 say "node add"
 nodes_start 3
 await_shards
-has_level_8() { ctl status --json | jq -e '[.nodes[].counters.level] | min >= 8'; }
-wait_for 60 has_level_8 || fail "$(ctl status)"
 expect_fail ctl node add "$second" --zone rack -- 'add the line "zone rack" to n1.conf'
 node_come 4 add "$second"
 grep -q "It is in zone 127.0.0.1" come4.log || fail "$(cat come4.log)"

@@ -9,7 +9,6 @@ need_fuse
 [ "$(id -u)" = 0 ] || skip "run as root, to become ordinary users"
 command -v setfacl >/dev/null || skip "no setfacl"
 embedded_mount "$T/mnt" || fail "mount"
-await_key mnt 'each: file'
 owner() { setpriv --reuid 4001 --regid 4001 --clear-groups "$@"; }
 colleague() { setpriv --reuid 4002 --regid 4001 --clear-groups "$@"; }
 stranger() { setpriv --reuid 4003 --regid 4003 --clear-groups "$@"; }

@@ -7,7 +7,6 @@
 . "$top/tests/lib/jobs.sh"
 need_fuse
 embedded_mount "$T/mnt" || fail "mount"
-await_key mnt 'each: file'
 mkdir -p mnt/in/sub && echo a >mnt/in/sub/a.jpg && ln -s in mnt/alias || fail "setup"
 keep() { printf '%s\n' 'every: 100ms' 'overwrite: yes' "$@" | job_run j; }
 has() { grep -rq "$1" mnt/in/small; }

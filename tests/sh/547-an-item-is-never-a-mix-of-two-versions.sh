@@ -7,7 +7,6 @@
 . "$top/tests/lib/jobs.sh"
 need_fuse
 embedded_mount "$T/mnt" || fail "mount"
-await_key mnt 'each: file'
 mkdir mnt/in
 # Runs the command while the first item holds up the last ones.
 meanwhile() {

@@ -10,7 +10,7 @@ raftfsctl init "$T/cluster" --nodes 1 --groups 0 --port "$(free_port)" >init.log
 port=$(free_port)
 echo "http 127.0.0.1:$port" >>cluster/n1.conf
 nodes_start 1
-ctl health --wait >/dev/null || fail "health" # appends are proved only at the newest level
+ctl health --wait >/dev/null || fail "health"
 cluster_mount mnt || fail "mount"
 job=mnt/jobs/sum
 sums() { [ "$(cat "$job"/out/part-* | tr '\t\n' '= ')" = "$1" ] && grep -q '^state *kept' "$job/status"; }

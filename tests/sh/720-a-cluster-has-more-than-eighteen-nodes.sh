@@ -12,7 +12,7 @@ if [ "$all" -gt 21 ]; then # one disk is too slow for so many logs, and health w
 fi
 cluster_start 9
 json() { ctl status --json | jq -cer "$1"; }
-wait_for 60 json ".config > 0 and .shards_moving == 0 and .level >= 6" || fail "no groups: $(ctl status)"
+wait_for 60 json ".config > 0 and .shards_moving == 0" || fail "no groups: $(ctl status)"
 cluster_mount mnt || fail "mount"
 cp -r "$top/cluster/kv" mnt/before || fail "copy"
 

@@ -1,14 +1,17 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: cluster/node
-# A cluster of a release (the first, or $RELEASE) is upgraded node by node, then its mounts, while both are written to.
-release=${RELEASE:-d97c76f}
-if [ "$release" = d97c76f ]; then refusal="speaks protocol"; else refusal="upgrade raftfs on this machine"; fi
+# A cluster of the last release is held, upgraded node by node, taken back, and upgraded for good. All the time ordinary,
+# write-back and guest mounts of both versions write, and see no error.
 . "$(dirname "$0")/lib.sh"
+. "$top/tests/lib/activity.sh"
+. "$top/tests/lib/quota.sh"
 . "$top/tests/lib/upgrade_jobs.sh"
 expect_damage
-need_fuse
-need_release "$release"
+need_last_release
+unset RAFTFS_WRITEBACK
+RAFTFS_GUESTS='older-guest newer-guest'
+writers='older older-eager older-guest newer newer-eager newer-guest'
 
 level_is() { [ "$(ctl status --json | jq -r .level)" = "$1" ]; }
 newest=$(sed -n 's/^#define LEVEL_NEWEST LEVEL_//p' "$top/cluster/base/level.h")
@@ -16,13 +19,32 @@ status_says() { ctl status | grep -q "$1"; }
 
 # Each line and each file was acknowledged before the next one began.
 write_into() {
-    n=0
-    while keep_going "$T/stop-$1" || [ $n -lt 50 ]; do
+    n=0 own=$1/of-$1
+    while keep_going "$T/stop-$1" || [ $n -lt 20 ]; do
         n=$((n + 1))
-        echo "$n" >>"$1/log-$1" || fail "append to log-$1"
-        echo "$n" >"$1/.new-$1" && mv "$1/.new-$1" "$1/files/$1-$((n % 50))" || fail "replace a file"
+        echo "$n" >>"$own/log" || fail "append to $own/log"
+        echo "$n" >"$own/.new" && mv "$own/.new" "$own/$((n % 20))" || fail "replace a file in $own"
         echo "$n" >"$T/last-$1"
     done
+}
+has_written_more() { [ "$(cat "last-$1")" -gt "$2" ]; }
+all_write() {
+    for writer in $writers; do
+        wait_for 60 has_written_more "$writer" "$(cat "last-$writer")" || fail "$writer does not write"
+    done
+}
+# As raftfs-upgrade(7) says. COMMAND runs while the node is stopped.
+restart_node() { # I PATH [COMMAND...]
+    node=$1 programs=$2
+    shift 2
+    ctl --timeout 120 node drain "n$node" >drain.log || fail "drain n$node"
+    node_end "$node"
+    "$@" || fail "$*"
+    PATH=$programs
+    node_start_and_meet "$node"
+    PATH=$present
+    wait_for 60 ctl node resume "n$node" || fail "resume n$node"
+    await_level cluster
 }
 # Of each kind of change something: replicas on nodes of both releases have to make the same of it.
 change_much() {
@@ -45,43 +67,49 @@ snapshot_keeps_old() {
     diff -r before "$1/.snap/upgraded" || fail "the snapshot of $1 differs"
     diff -r after "$1" || fail "$1 differs"
 }
-# From level 7 on, contents are in page files instead of blob files.
-if [ $its_level -lt 7 ]; then contents='*.blob' remedy='unmount and mount again'; else contents='*.pages' remedy='run .raftfs --restart'; fi
-has_blobs() { find "cluster/n$1/groups" -name "$contents" -size +200k | grep . >blobs; }
+has_pages() { find "cluster/n$1/groups" -name '*.pages' -size +200k | grep . >pages; }
 transfers() { grep -cE 'snapshot-(installed|verified) ' n3.log; }
 has_more_transfers() { [ "$(transfers)" -gt "$1" ]; }
 # n3 loses its store of group 1, whose log has been cut.
-transfer_and_move() { # MB to write before
+transfer_and_move() { # PATH of n3, MB to write before
     await_shards
     ctl shard move 3 2 >/dev/null && ctl shard move 3 1 >/dev/null || fail "shard move"
-    for _ in $(seq "$1"); do head -c 1000000 /dev/zero | ctl put 3:filler - >/dev/null || fail "put"; done
-    wait_for 60 has_blobs 3 && ctl check >check.txt || fail "before a transfer: $(cat check.txt)"
-    node_end 3
+    for _ in $(seq "$2"); do head -c 1000000 /dev/zero | ctl put 3:filler - >/dev/null || fail "put"; done
+    wait_for 60 has_pages 3 && ctl check >check.txt || fail "before a transfer: $(cat check.txt)"
     count=$(transfers)
-    rm -r cluster/n3/groups/1 || fail "n3 has no store of group 1"
-    node_start_and_meet 3
+    restart_node 3 "$1" rm -r cluster/n3/groups/1
     wait_for 60 has_more_transfers "$count" || fail "n3 gets no state"
 }
 stop_writing() {
     : >"$T/stop-$1"
-    wait "$2" || fail "the writer of $1"
+    wait "$(cat "$1.pid")" || fail "the writer of $1"
 }
-has_all_of() {
-    seq "$(cat "$T/last-$2")" | cmp - "$1/log-$2" || fail "log-$2 is not whole on $1"
-    for i in $(seq 0 49); do
-        [ $(($(cat "$1/files/$2-$i") % 50)) = "$i" ] || fail "files/$2-$i"
+has_all_of() { # MOUNT WRITER
+    seq "$(cat "$T/last-$2")" | cmp - "$1/of-$2/log" || fail "the log of $2 is not whole on $1"
+    for i in $(seq 0 19); do
+        [ $(($(cat "$1/of-$2/$i") % 20)) = "$i" ] || fail "of-$2/$i on $1"
     done
 }
+# With the nodes as they are now.
+all_works() { # MOUNT...: these make many changes
+    for dir; do
+        change_much "$dir" && same "$(cksum <"$dir/large")" "$sum" "the large file on $dir" || fail "changes on $dir"
+    done
+    all_write
+    ctl check >check.txt || fail "the replicas differ: $(cat check.txt)"
+    level_is "$its_level" || fail "the level has risen"
+}
+mount_three() { # NAME
+    cluster_mount "$1" && cluster_mount "$1-eager" -o writeback && cluster_mount "$1-guest" || fail "mount $1"
+}
 
-say "three nodes and a mount of $release, and a present mount"
+say "three nodes of the last release, and mounts of both versions"
 PATH=$released
 raftfsctl init "$T/cluster" --nodes 3 --port "$(free_port 3)" >init.log || fail "raftfsctl init"
-[ $its_level -lt 6 ] || for i in 1 2; do echo 'log-share 0' >>cluster/n$i.conf; done # to send a state, not old log
+for i in 1 2; do echo 'log-share 0' >>cluster/n$i.conf; done # to send a state, not old log
 nodes_start 3
-cluster_mount older || fail "mount"
-PATH=$present
-cluster_mount newer || fail "a present mount of older nodes"
-mkdir older/files
+await_level cluster
+mount_three older
 head -c 8000000 /dev/urandom >older/large
 printf 'a\t1\nb\t2\na\t3\n' >older/pairs
 sum=$(cksum <older/large)
@@ -90,160 +118,125 @@ mkdir -p before/sub && head -c 2500000 /dev/urandom >before/overwritten && head 
     head -c 1300000 /dev/urandom >before/sub/removed && seq 500 >before/sub/medium && echo small >before/small &&
     cp -r before older/old || fail "old files"
 cp -r before after && cp after/overwritten after/clone && change_old after || fail "the changed files"
-if [ $its_level -ge 5 ]; then
-    mkdir backups && wait_for 20 env PATH="$released" raftfsctl -c "$T/cluster/admin.conf" backup backups ||
-        fail "a backup by $release"
-fi
-if [ $its_level -ge 6 ]; then
-    . "$top/tests/lib/quota.sh"
-    mkdir older/limited && limit older/limited bytes 1G && cp -r before older/limited/old &&
-        cp older/large older/limited/clone && setfattr -n user.old -v "$(seq 900)" older/limited/old/small &&
-        mkdir older/.snap/released || fail "a quota, a clone and a snapshot by $release"
-fi
-cluster_mount eager -o writeback || fail "a write-back mount of older nodes"
-write_into older &
-older_writer=$!
-write_into newer &
-newer_writer=$!
-
-has_logged() { change_much eager && grep -q '^logged [1-9]' eager/.raftfs/writeback; }
-writeback_fits_level() {
-    if [ $its_level -ge 6 ]; then has_logged; else change_much eager && grep -qx 'takes 0' eager/.raftfs/writeback; fi
-}
-wait_for 2 writeback_fits_level || fail "write-back with older nodes: $(cat eager/.raftfs/writeback)"
+mkdir backups && wait_for 20 ctl backup backups || fail "a backup by the release"
+mkdir older/limited && limit older/limited bytes 1G && cp -r before older/limited/old &&
+    cp older/large older/limited/clone && setfattr -n user.old -v "$(seq 900)" older/limited/old/small &&
+    mkdir older/.snap/released || fail "a quota, a clone and a snapshot by the release"
+ctl upgrade hold >hold.log || fail "upgrade hold"
+PATH=$present
+mount_three newer
+for writer in $writers; do
+    mkdir "$writer/of-$writer" && echo 0 >"last-$writer" || fail "mkdir on $writer"
+    write_into "$writer" &
+    echo $! >"$writer.pid"
+    kill_at_end $!
+done
+has_logged() { grep -q '^logged [1-9]' "$1/.raftfs/writeback"; }
+for dir in older-eager newer-eager; do
+    wait_for 60 has_logged $dir || fail "write-back does not begin: $(cat $dir/.raftfs/writeback)"
+done
+all_works newer-eager newer-guest
 
 say "node by node"
-for i in 3 2; do
-    node_end $i
-    node_start_and_meet $i
-    same "$(cksum <newer/large)" "$sum" "the large file with n$i upgraded"
-    [ $i = 2 ] || transfer_and_move 20 # from a node of the release
-done
-for dir in older newer; do change_much $dir || fail "changes on $dir"; done
-ctl check >check.txt || fail "nodes of both releases differ: $(cat check.txt)"
-say "n3 goes back to the older program, and forward again"
-node_end 3
-PATH=$released
-node_start_and_meet 3
-PATH=$present
-change_much newer || fail "changes with n3 as it was"
-ctl check >check.txt || fail "the older n3 differs: $(cat check.txt)"
-node_end 3
-node_start_and_meet 3
+restart_node 3 "$present"
+transfer_and_move "$present" 20 # from a node of the release
+restart_node 2 "$present"
+all_works older newer
 status_says "an older raftfsd runs on n1" || fail "status does not name n1: $(ctl status)"
-printf 'input: /pairs\nmap: @identity\nreduce: @sum\n' >mixed.job
-cp mixed.job newer/jobs/ && timeout 60 cat newer/jobs/mixed/wait | grep -q 'done' ||
-    fail "a job on nodes of both releases"
-same "$(LC_ALL=C sort older/jobs/mixed/out/part-*)" "$(printf 'a\t4\nb\t2')" "sums"
-jobs_beside_older_node $its_level
-node_end 1
-node_start_and_meet 1
-level_is $its_level || fail "the level rose in spite of an older mount"
-wait_for 20 status_says "1 mount is older" || fail "status does not count the mount: $(ctl status)"
-health_names() { ctl health | grep -q "mount .*:$T/$1 supports only feature level $its_level: .* $remedy"; }
-wait_for 20 health_names older && ! health_names newer || fail "health does not name the older mount: $(ctl health)"
-if [ $its_level -ge 6 ]; then
-    ctl cert add reader --read-only >/dev/null && PATH=$released guest_mount reader || fail "a read-only mount"
-    wait_for 20 health_names reader && unmount reader || fail "health does not name the read-only mount: $(ctl health)"
-fi
-writeback_fits_level || fail "write-back beside an older mount: $(cat eager/.raftfs/writeback)"
-if [ $its_level -ge 6 ]; then
-    mkdir newer/.snap/early && diff -r before older/old/.snap/early || fail "a snapshot beside an older mount"
-else
-    expect_fail mkdir newer/.snap/early -- "not supported"
-    expect_fail ctl snapshot take early -- "upgrade"
-fi
-change_much older || fail "the older mount with present nodes"
-diff -r before older/old || fail "the old files on the older mount"
-
-say "the last older mount goes, and the level rises"
-stop_writing older $older_writer
-unmount older || fail "unmount"
-wait_for 40 level_is "$newest" || fail "the level does not rise: $(ctl status)"
-wait_for 2 has_logged || fail "write-back does not begin: $(cat eager/.raftfs/writeback)"
-unmount eager || fail "unmount"
-cluster_mount older || fail "mount again"
-stop_writing newer $newer_writer
-for dir in older newer; do
-    has_all_of $dir older
-    has_all_of $dir newer
-    same "$(cksum <$dir/large)" "$sum" "the large file on $dir"
+jobs_beside_older_node
+restart_node 1 "$present"
+all_works older-eager older-guest
+for dir in older newer older-guest newer-guest; do
+    touch $dir/gone-$dir && rm $dir/gone-$dir || fail "rm on $dir"
+    expect_record /gone-$dir '.command == "rm"'
 done
-jobs_after_upgrade $its_level
 
-say "a snapshot keeps what $release wrote"
+say "all nodes go back"
+transfer_and_move "$released" 0 # from a present node
+for i in 1 2; do restart_node $i "$released"; done
+all_works newer
+job_counts_blank_line 9
+
+say "and forward again, but older mounts keep the level from rising"
+for i in 1 2 3; do restart_node $i "$present"; done
+! ctl upgrade finish >finish.log 2>&1 || fail "the upgrade is finished beside older mounts"
+wait_for 20 status_says "2 mounts are older" || fail "status does not count the mounts: $(ctl status)"
+health_names() { ctl health | grep -q "mount .*:$T/$1 supports only feature level $its_level: .* run .raftfs --restart"; }
+wait_for 20 health_names older && ! health_names newer || fail "health does not name the older mount: $(ctl health)"
+ctl cert add reader --read-only >/dev/null && PATH=$released guest_mount reader || fail "a read-only mount"
+wait_for 20 health_names reader && unmount reader || fail "health does not name the read-only mount: $(ctl health)"
+PATH=$present
+mkdir newer/.snap/early && diff -r before older/old/.snap/early || fail "a snapshot beside an older mount"
+all_works older
+
+say "the level rises once they are gone, and the older guest works on"
+for dir in older older-eager; do stop_writing $dir && unmount $dir || fail "unmount"; done
+ctl --timeout 120 upgrade finish >finish.log && level_is "$newest" || fail "the level does not rise: $(ctl status)"
+all_writers=$writers writers=${writers#older older-eager }
+all_write
+change_much older-guest || fail "changes on the older guest"
+for dir in $writers; do stop_writing "$dir"; done
+unmount newer-eager && unmount newer-guest && cluster_mount older || fail "unmount, and mount again"
+for writer in $all_writers; do has_all_of older "$writer" && has_all_of older-guest "$writer"; done
+unmount older-guest || fail "unmount"
+each_new_job job_gives
+job_counts_blank_line 10
+echo kill >newer/jobs/blank/ctl || fail "kill the incremental job"
+
+say "a snapshot keeps what the release wrote"
 snapshot_keeps_old newer/old
 diff -r before older/old/.snap/upgraded || fail "the snapshot on the other mount"
-if [ $its_level -ge 6 ]; then
-    say "its own snapshot is whole, and its quota stays exact"
-    change_old newer/limited/old && rm -r newer/limited/old || fail "change the files under the quota"
-    diff -r before newer/limited/.snap/released/old || fail "the snapshot of $release differs"
-    same "$(cksum <newer/limited/clone)" "$sum" "the clone"
-    becomes_exact newer /limited
-fi
+say "its own snapshot is whole, and its quota stays exact"
+change_old newer/limited/old && rm -r newer/limited/old || fail "change the files under the quota"
+diff -r before newer/limited/.snap/released/old || fail "the snapshot of the release differs"
+same "$(cksum <newer/limited/clone)" "$sum" "the clone"
+becomes_exact newer /limited
 ctl check >/dev/null || fail "replicas differ"
 
-say "what $release stored is repaired on two nodes, and is part of a state transfer and a shard move"
+say "what the release stored is repaired on two nodes, and is part of a state transfer and a shard move"
 for i in 1 2; do
-    wait_for 60 has_blobs $i || fail "n$i has no blob file"
-    while read -r f; do printf XXXX | dd of="$f" bs=1 seek=$((i * 90000)) conv=notrunc 2>/dev/null; done <blobs
+    wait_for 60 has_pages $i || fail "n$i has no page file"
+    while read -r f; do printf XXXX | dd of="$f" bs=1 seek=$((i * 90000)) conv=notrunc 2>/dev/null; done <pages
 done
 ctl check >check.txt || fail "the damaged replicas differ: $(cat check.txt)"
-transfer_and_move 0
-await_level cluster
+transfer_and_move "$present" 0
 cluster_mount fresh && same "$(cksum <fresh/large)" "$sum" "the large file" && diff -r before fresh/old/.snap/upgraded &&
     unmount fresh || fail "the old files"
 ctl check >check.txt || fail "replicas differ: $(cat check.txt)"
-
-if [ $its_level -ge 5 ]; then
-    ctl backup --snapshot upgraded --json backups | jq -e .since >/dev/null || fail "build on the backup of $release"
-    say "an older guest still mounts"
-    ctl cert add visitor --subtree / >/dev/null || fail "cert add"
-    PATH=$released
-    guest_mount visitor || fail "an older guest"
-    same "$(cksum <visitor/large)" "$sum" "the large file on the guest"
-    unmount visitor || fail "unmount"
-fi
+ctl backup --snapshot upgraded --json backups | jq -e .since >/dev/null || fail "build on the backup of the release"
 
 say "older programs are told, and do no harm"
 PATH=$released
 mkdir late
-expect_fail raftfs -o conf="$T/cluster/client.conf" late -- "$refusal"
+expect_fail raftfs -o conf="$T/cluster/client.conf" late -- "upgrade raftfs on this machine"
 node_end 3
 expect_fail raftfsd -c "$T/cluster/n3.conf" -- "use the newer raftfsd"
 
-say "a private store of $release opens whole"
+say "a private store of the release opens whole"
 embedded_mount private || fail "a private store"
 echo kept >private/file
 cp -r before private/old || fail "old files"
-if [ $its_level -ge 5 ]; then
-    mkdir private/logs && echo a >private/logs/1 && printf 'a\nb' >private/logs/2
-    printf 'input: /logs\nreduce: @count\nevery: 100ms\n' >live.job
-    cp live.job private/jobs/ && timeout 60 cat private/jobs/live/wait | grep -q kept || fail "an incremental job"
-fi
+mkdir private/logs && echo a >private/logs/1 && printf 'a\nb' >private/logs/2
+printf 'input: /logs\nreduce: @count\nevery: 100ms\n' >live.job
+cp live.job private/jobs/ && timeout 60 cat private/jobs/live/wait | grep -q kept || fail "an incremental job"
 unmount private || fail "unmount"
 PATH=$present
-embedded_mount private || fail "the private store of $release"
+embedded_mount private || fail "the private store of the release"
 same "$(cat private/file)" kept "a file of the private store"
 echo more >>private/file
 same "$(cat private/file | tr '\n' ' ')" "kept more " "the file after a change"
-wait_for 20 mkdir private/.snap/first || fail "the private store's level does not rise"
 snapshot_keeps_old private/old
-if [ $its_level -ge 5 ]; then
-    counts() { [ "$(cat private/jobs/live/out/part-* | tr '\t\n' '= ')" = "$1" ]; }
-    echo c >>private/logs/2
-    wait_for 60 counts "a=2 bc=1 " || fail "the incremental job of $release: $(cat private/jobs/live/error)"
-    mv private/logs/1 private/logs/3 && echo a >>private/logs/3
-    wait_for 60 counts "a=3 bc=1 " || fail "its second update: $(cat private/jobs/live/error)"
-fi
+counts() { [ "$(cat private/jobs/live/out/part-* | tr '\t\n' '= ')" = "$1" ]; }
+echo c >>private/logs/2
+wait_for 60 counts "a=2 bc=1 " || fail "the incremental job of the release: $(cat private/jobs/live/error)"
+mv private/logs/1 private/logs/3 && echo a >>private/logs/3
+wait_for 60 counts "a=3 bc=1 " || fail "its second update: $(cat private/jobs/live/error)"
 
-if [ $its_level -ge 5 ]; then
-    say "the backup of $release is restored, with the one that builds on it"
-    unmount newer && unmount older || fail "unmount"
-    for i in 1 2; do node_kill $i; done
-    mv cluster upgraded
-    cluster_start 1
-    ctl restore backups >/dev/null && cluster_mount restored || fail "restore"
-    diff -r before restored/old || fail "the restored files differ"
-    same "$(cksum <restored/large)" "$sum" "the restored large file"
-fi
+say "the backup of the release is restored, with the one that builds on it"
+unmount newer && unmount older || fail "unmount"
+for i in 1 2; do node_kill $i; done
+mv cluster upgraded
+cluster_start 1
+ctl restore backups >/dev/null && cluster_mount restored || fail "restore"
+diff -r before restored/old || fail "the restored files differ"
+same "$(cksum <restored/large)" "$sum" "the restored large file"

@@ -1,17 +1,16 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: long. Folders: cluster/node cluster/store cluster/ctl
-# A cluster of 0.4.0 is held and upgraded. The present programs then store what 0.4.0 never did: an incarnation, slices of
-# ballast, page files that are punched or adopted, and moved shards. All nodes are
-# killed, and 0.4.0 must find everything intact. Then the upgrade is repeated and finished. $RELEASE names a later one.
+# Tier: ci. Folders: cluster/node cluster/store cluster/ctl
+# A cluster of the last release is held and upgraded. The present programs then store all that they can: an incarnation,
+# slices of ballast, page files that are punched or adopted, and moved shards. All nodes are killed, and the release must
+# find everything intact. Then the upgrade is repeated and finished.
 : "${RAFTFS_FS:=ext4}"
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/disks.sh"
 . "$top/tests/lib/restart.sh"
 expect_damage
 need_fuse
-release=${RELEASE:-5368616e}
-need_release "$release"
+need_last_release
 
 level_is() { same "$(ctl status --json | jq .level)" "$1" "the level"; }
 write() { # NAME KIB
@@ -28,7 +27,7 @@ has_holes() { page_files disk3/n3 | awk '$1 - $2 * 512 > 1000000' | grep .; }
 has_table() { find "$1/groups/1" -name '*.sst' -size +16k | grep .; }
 restart_mount() { ln -sf "$1/fs/fuse/raftfs" installed/raftfs && upgrade "$T/mnt"; }
 
-say "$release, and a hold"
+say "the last release, and a hold"
 PATH=$released
 raftfsctl init "$T/cluster" --nodes 3 --port "$(free_port 3)" --groups 1 >init.log || fail "raftfsctl init"
 node_disk 3 1100 # large enough for side files
@@ -46,7 +45,6 @@ say "everything is upgraded, and the cluster stays well at its level"
 for i in 1 2 3; do node_end $i && node_start_and_meet $i; done
 wait_for 60 health && health | grep "upgrade finish" || fail "health beside an older mount: $(ctl health)"
 restart_mount "$bin"
-[ "$its_level" -ge 8 ] || expect_fail ctl set jobs off -- "upgrade finish"
 write moved 4096
 ctl group create --gid 2 && ctl --timeout 120 group join 2 && ctl --timeout 120 group leave 2 || fail "move shards"
 for i in $(seq 16); do write "large$i" 2048 && write "small$i" $((i * 20)); done
@@ -86,7 +84,7 @@ rm disk3/tmp.* && sync -f disk3
 write last 2048
 level_is "$its_level"
 
-say "back to $release"
+say "back to the release"
 restart_mount "$release_bin"
 for i in 1 2 4; do node_kill $i; done
 has_holes || fail "the holes are gone"
@@ -97,8 +95,8 @@ files_are_intact
 write large1 1024
 run_job old
 same "$(cat mnt/jobs/new/out/*)" "$(cat mnt/jobs/old/out/*)" "the jobs' results"
-ctl backup verify "$T/backups" >/dev/null || fail "$release cannot read the backup"
-! grep -E 'damaged|page-(repaired|lost)|snapshot-receive' n?.log || fail "$release has not accepted all that was stored"
+ctl backup verify "$T/backups" >/dev/null || fail "the release cannot read the backup"
+! grep -E 'damaged|page-(repaired|lost)|snapshot-receive' n?.log || fail "the release has not accepted all that was stored"
 
 say "finish names what is older, and raises the level once nothing is"
 PATH=$present
@@ -109,6 +107,7 @@ await_level cluster
 ctl upgrade hold || fail "upgrade hold"
 node_end 4 && node_start 4
 restart_mount "$bin"
-ctl --timeout 180 upgrade finish && ctl set jobs off || fail "upgrade finish"
+ctl --timeout 180 upgrade finish || fail "upgrade finish"
+level_is $((its_level + 1))
 replicas_agree
 files_are_intact

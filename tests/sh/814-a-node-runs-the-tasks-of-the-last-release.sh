@@ -5,7 +5,7 @@
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/jobs.sh"
 need_fuse
-need_release "$(releases_from 1 | tail -n 1)"
+need_last_release
 PATH=$released
 cluster_start 1
 await_level cluster

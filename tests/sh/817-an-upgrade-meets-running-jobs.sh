@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: mr/spec mr/service
 # Jobs that a release has accepted end with its result after an upgrade, and an incremental job keeps its column order.
+# A private store is stopped for that, so the long form takes the stored jobs of each release that has tables.
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/jobs.sh"
 need_fuse
@@ -10,6 +11,11 @@ submit() { # NAME LINE...
     shift
     printf '%s\n' "$@" >"$name.job"
     cp "$name.job" mnt/jobs/ || fail "$name: $(cat mnt/jobs/last-error)"
+}
+# A new store of a release refuses a key until it has reached the feature level of that key.
+await_key() { # LINE
+    echo a >mnt/probe && printf '%s\n' 'input: /probe' 'map: true' 'mode: check' "$1" >probe.job &&
+        wait_for 120 cp probe.job mnt/jobs/ || fail "$1: $(cat mnt/jobs/last-error)"
 }
 shows() { [ "$(sort "mnt/jobs/$1"/out/part-* | tr '\t\n' '= ')" = "$2" ]; } # NAME ROWS
 gives() {
@@ -24,7 +30,7 @@ csv=$(printf 'format: csv\nheader: yes')
 
 # The item b fails until the upgrade. Each item has a task of its own.
 begin_items() {
-    await_key mnt 'each: line'
+    await_key 'each: line'
     printf 'a\nb\n' >mnt/items
     set -- 'input: /items' 'each: line' 'skip-bad: 1' "map: if [ -e $T/$release.go ]; then echo new-\$1; else [ \$1 = a ] && echo a; fi"
     submit ended "$@" && gives ended 'a '
@@ -66,7 +72,7 @@ for release in $(releases_from 6); do
     PATH=$released
     mount_with "$T/mnt" -o data="$T/$release" || fail "mount"
     PATH=$present
-    await_key mnt 'header: yes'
+    await_key 'header: yes'
     mkdir mnt/in || fail "mkdir"
     printf 'id,price\n1,10\n' >mnt/in/b
     printf 'Rome;>5\nRome;>5\nOslo;1\n' >mnt/lines

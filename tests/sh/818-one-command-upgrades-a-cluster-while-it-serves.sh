@@ -1,22 +1,24 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: cluster/ctl
-# `upgrade roll` takes a cluster from the last release, as meson installs it, to an archive. Machine 3 has two nodes, of
-# which one is a learner. Machine 4 is a guest. What the roll refuses, it refuses before any change.
+# `upgrade roll` takes a cluster from the last release, as meson installs it, to an archive, and back to the archive of
+# that release. Machine 3 has two nodes, of which one is a learner. Machine 4 is a guest. What the roll refuses, it refuses
+# before any change.
 # shellcheck disable=SC2016,SC2154
 . "$(dirname "$0")/lib.sh"
 need_own_network
-need_release bffc5595
+need_last_release
 . "$top/tests/lib/roll.sh"
+add_released_archive
 boot_machines 4
 
 old=$shared/old
 install -D -t "$old/bin" "$release_bin/fs/fuse/raftfs" &&
     install -D -t "$old/sbin" "$release_bin/raftfsd" "$release_bin/cluster/ctl/raftfsctl" &&
-    install -D -t "$old/libexec/raftfs" "$release_bin/mr/raftfs-task" "$shared/first/libexec/raftfs/start-mount" &&
-    mkdir "$old/lib" && cp -r "$shared/first/lib/systemd" "$old/lib" || fail "collect the release"
+    install -D -t "$old/libexec/raftfs" "$release_bin/mr/raftfs-task" "$shared/released/libexec/raftfs/start-mount" &&
+    mkdir "$old/lib" && cp -r "$shared/released/lib/systemd" "$old/lib" || fail "collect the release"
 for k in 1 2 3 4; do
-    on $k 'cp -r /run/work/old/* /usr/local && systemd-sysusers /run/work/first/lib/sysusers.d/raftfs.conf &&
+    on $k 'cp -r /run/work/old/* /usr/local && systemd-sysusers /run/work/released/lib/sysusers.d/raftfs.conf &&
         systemctl daemon-reload' >>setup.log 2>&1 || fail "install the release"
 done
 on 1 "raftfsctl init /srv/raftfs $three --ssh --mount /mnt/kv &&
@@ -50,9 +52,8 @@ expect_fail raftfsctl upgrade hold --ssh -- "are for upgrade roll"
 roll_fails "give --install=ARCHIVE" 1
 roll_fails "are both for" 1 $first --install=/run/work/next.tar.gz
 
-say "it refuses a client's key, and archives that do not fit"
+say "it refuses a client's key, and an archive that does not fit"
 refuses "only an administrator" $first -c /srv/raftfs/client.conf
-refuses "supports only 8" "$(altered level=8)"
 refuses "needs an archive for $(uname -m)" "$(altered arch=vax)"
 
 say "it refuses a package, and a machine that the installer refuses"
@@ -85,10 +86,7 @@ on 1 /run/work/first/install --replace >>setup.log || fail "install"
 roll_ctl=raftfsctl
 refuses "add --install to replace it"
 
-say "it does not risk the locks of guests that the old nodes do not report"
-roll_fails "too old to tell" 1 --install
-
-say "a mount, a guest and a job see no error during the roll"
+say "a mount, a guest and a job see no error during the rolls"
 on 2 'mkdir /mnt/private && raftfs -o data=/root/private /mnt/private' || fail "mount a private store"
 start_writer 2
 start_writer 4
@@ -96,10 +94,8 @@ on 1 'seq 100 >/mnt/kv/in && cat >/mnt/kv/jobs/slow.job' <<'END' || fail "submit
 input: /in
 map: until [ -e /run/work/go ]; do sleep 1; done; cat # this is no wait
 END
-roll 1 --ssh=ann@ --break-guest-locks --install "$(altered arch=vax)" || fail "the roll"
+roll 1 --ssh=ann@ --install "$(altered arch=vax)" || fail "the roll"
 touch "$shared/go"
-verify_writer 2 3
-verify_writer 4 1
 same "$(on 1 'timeout 120 cat /mnt/kv/jobs/slow/wait >&2 && cat /mnt/kv/jobs/slow/out/part-* | wc -l')" 100 "lines of the job"
 
 say "it has restarted all nodes and their machines' mounts, but no private store"
@@ -112,7 +108,17 @@ say "it names the remaining client, and leaves the level held"
 same "$(grep -e --restart roll.log)" "    raftfs --restart '/mnt/kv'    # on host4" "the remaining clients"
 same "$(level)" "[$its_level,true]" "the level"
 on 4 "/run/work/first/install --replace && $(grep -e --restart roll.log)" >>setup.log || fail "upgrade the guest"
+
+say "the archive of the release takes the cluster back, and its raftfsctl takes it forward again"
+roll 1 --install=/run/work/released.tar.gz || fail "the roll back"
+all_run released 1 2 3
+same "$(level)" "[$its_level,true]" "the level"
+roll 1 $first || fail "the roll of the release"
+all_run first 1 2 3
 on 1 raftfsctl upgrade finish || fail "finish"
+same "$(level)" "[$((its_level + 1)),false]" "the level"
+verify_writer 2 3
+verify_writer 4 1
 
 say "a repetition restarts nothing"
 await_well

@@ -34,8 +34,8 @@
 #   unmount DIR
 #   mount_pid DIR                   prints the process that was last started to mount DIR, by this name: the holder.
 #                                   A signal to it ends the mount
-#   server_pid DIR | server_of PID  prints its child that serves the mount: the one to stop, trace or measure. An older
-#                                   release has only one process
+#   server_pid DIR | server_of PID  prints its child that serves the mount: the one to stop, trace or measure. Releases
+#                                   before 0.4.0 have only one process
 #   expect_restart                  the test causes one restart of a serving process; any further one fails it
 #   has_writeback DIR               did RAFTFS_WRITEBACK give DIR the option?
 #   is_guest DIR                    did RAFTFS_GUESTS make DIR a guest?
@@ -43,7 +43,9 @@
 #   programs_for_all DIR            copies raftfs there for every user: the build may be in the home of root
 #   need_own_network                for a test that would use more than loopback
 #   need_release COMMIT             builds it in $release_bin; sets $its_level, and $released and $present, two values for PATH
-#   releases_from LEVEL             prints those of that level or above; the short form has only the first and the last two
+#   need_last_release               the same for the only release whose programs work with the present ones
+#   releases_from LEVEL             prints those of that level or above, for their stored data; the short form has only the last
+#   pretend_older PROGRAM COPY      copies a program of the last release. The copy says that it supports one level less
 #   health                          raftfsctl health, but a slow disk does not count: a busy machine has one
 #   says_well FILE                  the same for a report in a file: it has no other finding
 #   leader                          prints the leading node's number (waits for one)
@@ -122,6 +124,12 @@ need_release() {
     sh "$top/tests/lib/release.sh" "$bin" "$1" >"$T/build.txt" 2>&1 || fail "build $1: $(tail -n 20 "$T/build.txt")"
     release_bin=$bin/released/$1 its_level=$(sed -n "s/^$1 //p" "$top/tests/data/releases")
     present=$PATH released=$release_bin/fs/fuse:$release_bin:$release_bin/cluster/ctl:$PATH
+}
+need_last_release() { need_release "$(releases_from 1 | tail -n 1)"; }
+# It changes the format of the hello in place, so the length must stay.
+pretend_older() {
+    LC_ALL=C sed "s/ levels=%u-%u/ levels=%u-$(printf %-2s $((its_level - 1)))/" "$1" >"$2" && chmod +x "$2" &&
+        ! cmp -s "$1" "$2" || fail "change the hello of $1"
 }
 releases_from() { sh "$top/tests/lib/release.sh" --list "$1" | grep . || fail "no release has level $1" >&2; }
 
@@ -271,7 +279,7 @@ embedded_mount() {
     mount_with "$dir" -o data="$T/store" "$@"
 }
 
-# A mount waits for that only briefly. Until then it has no ACLs, quotas or clones.
+# A new cluster begins at the oldest level.
 await_level() {
     $(ns_exec c) raftfsctl -c "$T/$1/admin.conf" health --wait=60s >"$T/.level" 2>&1 || fail "health --wait: $(cat "$T/.level")"
 }

@@ -1,11 +1,15 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: long. Folders: fs/fuse fs/saved
-# Mounts of 0.4.0, or of $RELEASE, restart into the present program, and back while the cluster is at their level. Their
-# open files, buffered writes and locks stay.
+# Tier: ci. Folders: fs/fuse fs/saved fs/guest
+# Mounts of the last release restart into the present program, and back while the cluster is at their level. Their open
+# files, buffered writes, locks and marks stay. $STARTED_BY names an earlier release, which has started the mounts.
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/restart.sh"
-need_release "${RELEASE:-5368616e}"
+if [ -n "${STARTED_BY:-}" ]; then
+    need_release "$STARTED_BY"
+    first_bin=$release_bin first_path=$released
+fi
+need_last_release
 kinds='plain writeback guest'
 round=0
 
@@ -60,28 +64,42 @@ start_user() {
     exec 5>orders 6<answers
 }
 install_from() { ln -sf "$1/fs/fuse/raftfs" installed/raftfs; }
-restart_into() { # BUILD
-    install_from "$1"
-    for kind in $kinds; do
-        upgrade "$T/$kind"
-        wait_for 20 is_served_by "$kind" "$1" || fail "$kind does not run the program in $1"
+restart_mounts() { # BUILD KIND...
+    build=$1 && shift
+    install_from "$build"
+    for name; do
+        upgrade "$T/$name"
+        wait_for 20 is_served_by "$name" "$build" || fail "$name does not run the program in $build"
     done
+}
+restart_into() { # BUILD
+    # shellcheck disable=SC2086 # they are several
+    restart_mounts "$1" $kinds
     locks_are $((6 * round)) || fail "$(python3 locked.py) of $((6 * round)) locks are left"
     use_files
 }
 is_served_by() { [ "$(readlink "/proc/$(server_pid "$T/$1")/exe")" = "$(realpath "$2/fs/fuse/raftfs")" ]; }
 
 say "a node and mounts of the release"
-PATH=$released
+PATH=${first_path:-$released}
 cluster_start 1
 await_level cluster
-mkdir installed && install_from "$release_bin" && mkfifo orders answers || fail "prepare"
+PATH=$released
+if [ -n "${STARTED_BY:-}" ]; then
+    ctl upgrade hold >hold.log && node_end 1 && nodes_start 1 || fail "upgrade the node to the last release"
+fi
+mkdir installed && install_from "${first_bin:-$release_bin}" && mkfifo orders answers || fail "prepare"
 PATH=$T/installed:$released
 for kind in $kinds rival; do mount_kind $kind; done
 for kind in $kinds; do mkdir $kind/of-$kind || fail "mkdir"; done
-PATH=$present
 start_user
 use_files
+if [ -n "${STARTED_BY:-}" ]; then
+    restart_mounts "$release_bin" rival
+    restart_into "$release_bin"
+    ctl --timeout 120 upgrade finish >hold.log || fail "finish the upgrade to the last release"
+fi
+PATH=$present
 
 say "forward and back, beside the old node"
 restart_into "$bin"
@@ -89,15 +107,47 @@ restart_into "$release_bin"
 exec 5>&- 6<&-
 wait $user && wait_for 20 locks_are 0 || fail "close"
 for kind in $kinds; do
-    same "$(cat rival/of-$kind/flock1 rival/of-$kind/fcntl1 | xargs)" "1 2 3 1 2 3" "what $kind has written"
+    same "$(cat rival/of-$kind/flock1 rival/of-$kind/fcntl1 | xargs)" "$( (seq $round && seq $round) | xargs)" "what $kind has written"
 done
 
-# A guest's open files end with its only node, so they are opened anew.
-say "the same beside a present node, while one old mount keeps the cluster at level $its_level"
-rm rival/of-*/* || fail "rm"
-node_end 1
+say "each program honors the other's marks of restored files"
+exceed_quota() { expect_fail dd if=/dev/zero of="$1" bs=64k count=64 -- "quota exceeded"; }
+expect_marks() { for file in ours theirs; do expect_fail cat "$1/$file" -- "Input/output error"; done; }
+for kind in plain guest; do
+    d=$kind/limited-$kind
+    restart_mounts "$bin" $kind
+    mkdir plain/limited-$kind && setfattr -n raftfs.quota.bytes -v 1M plain/limited-$kind || fail "set a quota"
+    for file in ours theirs; do echo $file >$d/$file || fail "write"; done
+    exec 5<>$d/ours 6<>$d/theirs
+    exceed_quota $d/ours
+    restart_mounts "$release_bin" $kind
+    exceed_quota $d/theirs
+    expect_marks $d
+    restart_mounts "$bin" $kind
+    expect_marks $d
+    exec 5<&- 6<&-
+    for file in ours theirs; do wait_for 20 grep -qx $file $d/$file || fail "the mark of $file does not end"; done
+done
+
+say "each program serves the file that a guest has reopened after its node was replaced"
+expect_line() { echo >&5 && read -r line <&6 && [ "$line" = "$1" ] || fail "the reader does not get line $1"; }
+seq 9 >guest/lines && rm rival/of-*/* || fail "write"
+(while read -r _; do read -r line <&3; echo "$line"; done) 3<guest/lines <orders >answers &
+reader=$!
+kill_at_end $reader
+exec 5>orders 6<answers
+node_kill 1
 nodes_start 1
-wait_for 60 touch guest/of-guest || fail "the guest does not find the node"
+expect_line 1
+restart_mounts "$release_bin" guest
+expect_line 2
+restart_mounts "$bin" guest
+expect_line 3
+exec 5>&- 6<&-
+wait $reader
+
+say "forward and back beside a present node, while one old mount keeps the cluster at level $its_level"
+restart_mounts "$release_bin" plain guest
 round=0
 start_user
 use_files

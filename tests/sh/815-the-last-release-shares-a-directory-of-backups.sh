@@ -1,9 +1,9 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: cluster/backup
-# The raftfsctl of a release and the present one take turns in a directory: neither is disturbed by the other's files.
+# The raftfsctl of the last release and the present one take turns in a directory: neither is disturbed by the other's files.
 . "$(dirname "$0")/lib.sh"
-need_release "$(releases_from 7 | head -n 1)"
+need_last_release
 PATH=$released
 new_ctl() { "$bin/cluster/ctl/raftfsctl" -c "$T/cluster/admin.conf" "$@"; }
 silently() { "$@" >out 2>errors && [ ! -s errors ] || fail "$*: $(cat errors)"; }

@@ -1,21 +1,22 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: cluster/ctl cluster/setup
-# A cluster of 0.5.0, held at its feature level, gives up the shared key.
+# A cluster whose files are as 0.5.0 made them, with one client.key for all machines, gives up that key.
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/directories.sh"
-need_release 6b41d847
-PATH=$released
-cluster_start 1
+raftfsctl init "$T/cluster" --nodes 1 --port "$(free_port)" >init.log && rm cluster/machine-n1.* || fail "init"
+ctl cert add ops --admin >cert.log && ctl cert add laptop >cert.log || fail "cert add"
+nodes_start 1
 await_level cluster
-ctl upgrade hold >hold.log && ctl cert add ops --admin >cert.log && ctl cert add laptop >cert.log || fail "hold, cert add"
-for k in 2 3 4; do ctl node add "n$k=127.0.0.$k:$(free_port)" --learner >add.log || fail "node add"; done
+for k in 2 3 4; do
+    ctl node add "n$k=127.0.0.$k:$(free_port)" --learner >add.log && rm cluster/machine-n$k.* || fail "node add"
+done
+mv cluster/ca.key . || fail "mv"
 send second ops
 send two n2
 send three n3
-PATH=$present
-node_end 1
-node_start 1
+mv ca.key cluster || fail "mv"
+same "$(keys_of two)" "client.key n2.key" "the keys of an old machine"
 start_at three 3
 
 say "without ca.key, a bundle has the shared key and says so"
@@ -40,10 +41,9 @@ is_locked_out two && has_access three && has_access cluster || fail "the shared 
 echo text | timeout 60 dd conv=fsync >&3 || fail "the mount is locked out"
 exec 3>&-
 
-say "these are revoked at level 8, too"
+say "these are revoked with their nodes"
 ctl node remove n3 n4 >remove.log 2>&1 && is_locked_out three && is_locked_out four || fail "node remove"
 
-say "the list begins with level 9, and has the certificates that lie beside a node"
+say "the list has the certificates that lie beside a node"
 ops() { at second raftfsctl -c "$T/cluster/ops.conf" "$@"; }
-expect_fail ops cert revoke laptop -- "level 9"
-ctl upgrade finish >hold.log && wait_for 30 ops cert revoke laptop && is_locked_out cluster laptop || fail "revoke"
+wait_for 30 ops cert revoke laptop && is_locked_out cluster laptop || fail "revoke"

@@ -1,5 +1,0 @@
-#!/bin/sh
-# SPDX-License-Identifier: Apache-2.0
-# Tier: long. Folders: cluster/node cluster/store
-# The return of 470, to a leader of the fifth release, 0.5.0.
-RELEASE=6b41d847 exec sh "$(dirname "$0")/470-a-node-that-returns-is-sent-only-the-pages-that-it-lacks.sh"
