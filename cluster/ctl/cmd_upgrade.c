@@ -217,7 +217,7 @@ int cmd_upgrade(struct ctl *ctl, const struct ctl_command *self, int argc, char 
         {"install", 0, 0, G_OPTION_ARG_FILENAME_ARRAY, &install,
          "roll: install this archive (default: this machine's), even over meson's", "ARCHIVE"},
         {"break-guest-locks", 0, 0, G_OPTION_ARG_NONE, &break_locks,
-         "roll: restart a node even if its guests then lose locks", NULL},
+         "roll: restart a node even if its guests then lose locks, or are too old for it", NULL},
         {NULL},
     };
     deploy_options_prepare(argc, argv);

@@ -280,7 +280,31 @@ int drain_node(const struct ctl *ctl, struct client *c, uint32_t node, bool forc
     return CTL_OK;
 }
 
-int drain_for_roll(const struct ctl *ctl, struct client *c, uint32_t node, struct errmsg *msg)
+static int await_guests_for_roll(const struct drain *d, drain_staying_fn *staying, void *ctx,
+                                 struct errmsg *msg)
+{
+    if (await_guests(d, 0) == 0)
+        return 0;
+    printf("waiting for the guest mounts of n%u to leave\n", d->node);
+    for (;;) {
+        const int guests = await_guests(d, MIN(d->deadline_ns, clock_mono_ns() + GUESTS_LEAVE_NS));
+        const int excused = guests > 0 ? staying(ctx, msg) : 0;
+        if (excused < 0)
+            return excused;
+        if (guests >= 0 && guests <= excused)
+            return 0;
+        if (clock_mono_ns() >= d->deadline_ns)
+            return errmsg_set(msg, -ERR_BUSY,
+                              "n%u %s guest mounts (raftfsctl session list), whose open files "
+                              "could fail: unmount them, or restart raftfsd@n%u yourself",
+                              d->node,
+                              guests > 0 ? "still serves" : "does not answer, and may serve",
+                              d->node);
+    }
+}
+
+int drain_for_roll(const struct ctl *ctl, struct client *c, uint32_t node,
+                   drain_staying_fn *staying, void *ctx, struct errmsg *msg)
 {
     g_autoptr(GArray) trends = unready_trends_new();
     const struct ctl patient = {.timeout_s = ctl->timeout_s};
@@ -289,16 +313,9 @@ int drain_for_roll(const struct ctl *ctl, struct client *c, uint32_t node, struc
     if (await_others(&d) != CTL_OK || mark(&d) != CTL_OK || await_others(&d) != CTL_OK)
         return errmsg_set(msg, -ERR_BUSY, "n%u cannot be stopped now; see above", node);
     set_deadline(&d);
-    if (await_guests(&d, 0) != 0) {
-        printf("waiting for the guest mounts of n%u to leave\n", node);
-        const int guests = await_guests(&d, d.deadline_ns);
-        if (guests != 0)
-            return errmsg_set(msg, -ERR_BUSY,
-                              "n%u %s guest mounts (raftfsctl session list), whose open files "
-                              "could fail: unmount them, or restart raftfsd@n%u yourself",
-                              node, guests > 0 ? "still serves" : "does not answer, and may serve",
-                              node);
-    }
+    const int err = await_guests_for_roll(&d, staying, ctx, msg);
+    if (err < 0)
+        return err;
     set_deadline(&d);
     if (await_others(&d) != CTL_OK) /* Another node may have failed meanwhile. */
         return errmsg_set(msg, -ERR_BUSY, "n%u cannot be stopped now; see above", node);

@@ -14,8 +14,12 @@
 
 /* force: does not wait for other replicas. Prints progress and errors; returns the exit status. */
 int drain_node(const struct ctl *ctl, struct client *c, uint32_t node, bool force);
-/* The same for the node that a roll has claimed (roll/claim.h). The timeout counts only while no replica gains.
+/* Is asked again and again about guests that have had the time to leave. Returns how many mounts the node may be stopped
+ * with, or an error that ends the drain. */
+typedef int drain_staying_fn(void *ctx, struct errmsg *msg);
+/* The same as drain_node for the node that a roll has claimed (roll/claim.h). The timeout counts only while no replica gains.
  * -ERR_BUSY: it must not be stopped, also because of guests that stay; it may be drained even so. */
-NODISCARD int drain_for_roll(const struct ctl *ctl, struct client *c, uint32_t node, struct errmsg *msg);
+NODISCARD int drain_for_roll(const struct ctl *ctl, struct client *c, uint32_t node,
+                             drain_staying_fn *staying, void *ctx, struct errmsg *msg);
 /* A node that only this machine cannot reach may still serve guests, so the leader of group 0 must agree. Blocks. */
 bool drain_is_down(struct client *c, uint32_t node);

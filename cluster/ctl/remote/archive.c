@@ -62,6 +62,10 @@ static int read_build_info(struct archive *a, struct errmsg *msg)
         !g_ascii_string_to_unsigned(level, 10, 1, G_MAXUINT, &number, NULL))
         return errmsg_set(msg, -ERR_FORMAT, "its build-info is incomplete");
     a->level = (unsigned)number;
+    const char *oldest = g_environ_getenv(lines, "oldest");
+    if (oldest && !g_ascii_string_to_unsigned(oldest, 10, 1, a->level, &number, NULL))
+        return errmsg_set(msg, -ERR_FORMAT, "its build-info has invalid feature levels");
+    a->oldest = oldest ? (unsigned)number : 0;
     return 0;
 }
 

@@ -15,6 +15,7 @@ struct archive {
     char *arch;      /* as `uname -m` prints it */
     char *glibc;     /* the oldest that runs it */
     unsigned level;  /* the highest feature level of its programs */
+    unsigned oldest; /* the lowest; 0: the archive does not say */
     uint64_t packed; /* Unix time; 0: unknown */
 };
 

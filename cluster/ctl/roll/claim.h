@@ -3,7 +3,7 @@
  * claim.h - the record in group 0 that says which roll is in charge, and which node it may stop.
  *
  * It exists from a roll's first change until one has passed all machines, or `upgrade finish`. README.md has the
- * protocol. Needs LEVEL_6. Calls with a client block, for about a minute if group 0 has no leader, and their errors come
+ * protocol. Calls with a client block, for about a minute if group 0 has no leader, and their errors come
  * with a message.
  */
 #pragma once
@@ -30,7 +30,7 @@ NODISCARD int claim_set_node(struct client *c, struct claim *own, uint32_t node,
 NODISCARD int claim_confirm(struct client *c, struct claim *own, struct errmsg *msg);
 NODISCARD int claim_release(struct client *c, const struct claim *own, struct errmsg *msg);
 
-/* Call it after an administrator has drained the node, so that no roll resumes it. Works at any level. */
+/* Call it after an administrator has drained the node, so that no roll resumes it. */
 NODISCARD int claim_revoke(struct client *c, uint32_t node, struct errmsg *msg);
-/* Keeps a claim whose node is drained, because a repetition must resume that. Works at any level. */
+/* Keeps a claim whose node is drained, because a repetition must resume that. */
 NODISCARD int claim_remove_abandoned(struct client *c, struct errmsg *msg);

@@ -3,10 +3,8 @@
 
 #include <stdio.h>
 #include "cluster/base/clock.h"
-#include "cluster/base/level.h"
 #include "cluster/ctl/ctl_survey.h"
 #include "cluster/ctl/drain.h"
-#include "cluster/survey/session_list.h"
 
 #define POLL_US 500000
 
@@ -24,10 +22,6 @@ static int check(const struct ctl *ctl, struct client *c, uint32_t node, struct 
                              "n%u does not say whether its guests hold locks", n->node);
         else if (status_counter(n->reply, "guests_locking", 0) > 0)
             err = errmsg_set(why, -ERR_BUSY, "a guest of n%u keeps a file locked", n->node);
-        else if (status_counter(n->reply, "level_newest", LEVEL_1) < LEVEL_10 &&
-                 session_list_guests(c, n->node, ctl_survey_ms(ctl)) != 0)
-            err = errmsg_set(why, -ERR_BUSY, "n%u is too old to tell whether its guests hold locks",
-                             n->node);
     }
     survey_finish(&s);
     return err;

@@ -3,8 +3,7 @@
  * guest_locks.h - keeps a roll from ending the locks of guests.
  *
  * A guest's locks do not move with it to another node. A drain waits for a short lock by itself, but not for one like
- * that of a database. A lock that is taken just before the drain is missed. Nodes below LEVEL_10 report no locks, so
- * each of their guests counts as having one.
+ * that of a database. A lock that is taken just before the drain is missed.
  */
 #pragma once
 

@@ -13,6 +13,7 @@
 #include "cluster/ctl/roll/guest_locks.h"
 #include "cluster/ctl/roll/node_unit.h"
 #include "cluster/ctl/roll/readiness.h"
+#include "cluster/ctl/roll/refused_guests.h"
 
 #define TIMEOUT_S 300
 #define LOCKS_S   5 /* before any change, it waits only so long for the locks of guests */
@@ -66,11 +67,16 @@ static int check_level(struct roll *r, unsigned level)
     const struct archive *a = any_archive(r);
     if (level == 0)
         return errmsg_set(&r->msg, -ERR_UNREACHABLE, "no node answers; see raftfsctl health");
-    if (level < LEVEL_6)
-        return errmsg_set(
-            &r->msg, -ERR_FORMAT,
-            "a cluster at feature level %u must be upgraded by hand, as in raftfs-upgrade(7)",
-            level);
+    if (level < LEVEL_OLDEST) /* its nodes answer, so they are past the point of a roll */
+        return errmsg_set(&r->msg, -ERR_FORMAT,
+                          "the cluster still waits at feature level %u: see raftfsctl health",
+                          level);
+    if (level < a->oldest)
+        return errmsg_set(&r->msg, -ERR_FORMAT,
+                          "the cluster is at feature level %u, and %s needs at least %u: first "
+                          "roll to the release with that level, and run `raftfsctl upgrade "
+                          "finish`; see raftfs-upgrade(7)",
+                          level, a->build, a->oldest);
     if (a->level < level)
         return errmsg_set(
             &r->msg, -ERR_FORMAT,
@@ -83,8 +89,8 @@ static int check_machines(struct roll *r, uint32_t claimed)
 {
     struct survey s;
     survey_take(r->client, ctl_survey_ms(r->ctl), &s);
-    int err = check_level(r, survey_level(&s).level);
-    if (err == 0 && s.members.reply.n_members == 0) /* the survey has met an election */
+    int err = 0;
+    if (s.members.reply.n_members == 0) /* the survey has met an election */
         err = members_ask(r->client, deadline_of(r), &s.members, &r->msg);
     if (err == 0)
         err = targets_probe(&r->targets, &s, r->options->user, claimed, &r->msg);
@@ -99,6 +105,30 @@ static bool has_changed(const struct roll *r, const struct claim *earlier)
     return claim_read(r->client, &now, &ignored) == 0 && now.owner && now.index != earlier->index;
 }
 
+/* A cluster below LEVEL_OLDEST refuses this program, and its own words for that name no way forward. */
+static int reach_cluster(struct roll *r)
+{
+    struct errmsg why = {""};
+    const int err = client_probe(r->client, r->ctl->timeout_s * 1000, &why);
+    if (err == 0)
+        return 0;
+    char *others = strstr(why.text, "; node ");
+    if (err != -ERR_UNREACHABLE && others)
+        *others = '\0'; /* all nodes say the same */
+    if (err != -ERR_FORMAT)
+        return errmsg_set(&r->msg, err, "%s finds no leader: %s (raftfsctl status shows more)",
+                          r->ctl->conf, why.text[0] ? why.text : err_text(err));
+    (void)fprintf(stderr,
+                  "This raftfsctl rolls only clusters at feature levels %u to %u. From a lower "
+                  "level, either\n"
+                  "  - upgrade to the release with level %u, run its `raftfsctl upgrade finish`, "
+                  "and repeat this command; or\n"
+                  "  - back up with the old raftfsctl, unmount everything, stop all nodes, "
+                  "install, and start them.\n",
+                  LEVEL_OLDEST, LEVEL_NEWEST, LEVEL_OLDEST);
+    return errmsg_set(&r->msg, err, "%s", why.text);
+}
+
 static int prepare(struct roll *r)
 {
     struct tls_ctx *tls = client_tls(r->client);
@@ -106,7 +136,9 @@ static int prepare(struct roll *r)
     if (tls && tls_ctx_self(tls)->role != ROLE_ADMIN)
         return errmsg_set(&r->msg, -ERR_DENIED,
                           "only an administrator may do that: use admin.conf");
-    int err = claim_read(r->client, &earlier, &r->msg);
+    int err = check_level(r, ask_level(r).level);
+    if (err == 0)
+        err = claim_read(r->client, &earlier, &r->msg);
     if (err < 0)
         return err;
     r->is_repetition = earlier.owner != 0;
@@ -142,6 +174,38 @@ static int probe_node(struct roll *r, const struct target *t, uint32_t node,
     return target_error(t, err, &r->msg);
 }
 
+static int resume_claimed(struct roll *r)
+{
+    for (const uint64_t deadline_ns = deadline_of(r);; g_usleep(RETRY_US)) {
+        int err = claim_confirm(r->client, &r->claim, &r->msg);
+        if (err == 0)
+            err = members_change(r->client, MEMBER_RESUME, r->claim.node, "", deadline_ns, &r->msg);
+        if (err != -ERR_BUSY || clock_mono_ns() >= deadline_ns)
+            return err;
+    }
+}
+
+/* A drain_staying_fn. -ERR_FORMAT: the node must stay as it is. */
+static int judge_staying_guests(void *ctx, struct errmsg *msg)
+{
+    const struct roll *r = ctx;
+    g_autoptr(GString) lines = g_string_new(NULL);
+    const unsigned n =
+        refused_guests_stranded(r->ctl, r->client, r->claim.node, any_archive(r), lines);
+    if (n == 0)
+        return 0;
+    printf("The upgraded nodes turn these guest mounts away, and only n%u still serves them:\n%s",
+           r->claim.node, lines->str);
+    if (!r->options->break_guest_locks)
+        return errmsg_set(msg, -ERR_FORMAT,
+                          "n%u is not upgraded, because that would cut off the guests above: "
+                          "upgrade or unmount them first, as in raftfs-upgrade(7), or accept that "
+                          "with --break-guest-locks",
+                          r->claim.node);
+    (void)puts("They will be cut off: unmount them, install the new version, and mount again.");
+    return (int)n;
+}
+
 static int drain_claimed(struct roll *r, const struct target *t)
 {
     int err = await_guest_locks(r, r->claim.node, r->ctl->timeout_s);
@@ -150,7 +214,15 @@ static int drain_claimed(struct roll *r, const struct target *t)
     if (err < 0)
         return err;
     printf("%s: draining n%u\n", t->name, r->claim.node);
-    return drain_for_roll(r->ctl, r->client, r->claim.node, &r->msg);
+    err = drain_for_roll(r->ctl, r->client, r->claim.node, judge_staying_guests, r, &r->msg);
+    if (err != -ERR_FORMAT)
+        return err;
+    /* The guests' owners may take days, and a drained node is not healed. */
+    const struct errmsg why = r->msg;
+    if (resume_claimed(r) == 0)
+        (void)!claim_set_node(r->client, &r->claim, 0, &r->msg);
+    r->msg = why;
+    return err;
 }
 
 static int restart_claimed(struct roll *r, const struct target *t, enum node_unit_state state)
@@ -164,17 +236,6 @@ static int restart_claimed(struct roll *r, const struct target *t, enum node_uni
     printf("%s: restarting n%u\n", t->name, node);
     return target_error(t, node_unit_restart(t->destination, node, t->archive->build, &r->msg),
                         &r->msg);
-}
-
-static int resume_claimed(struct roll *r)
-{
-    for (const uint64_t deadline_ns = deadline_of(r);; g_usleep(RETRY_US)) {
-        int err = claim_confirm(r->client, &r->claim, &r->msg);
-        if (err == 0)
-            err = members_change(r->client, MEMBER_RESUME, r->claim.node, "", deadline_ns, &r->msg);
-        if (err != -ERR_BUSY || clock_mono_ns() >= deadline_ns)
-            return err;
-    }
 }
 
 /* Continues from wherever an earlier roll has left the node. */
@@ -372,13 +433,15 @@ static void report_state(const struct roll *r)
 
 static int connect_and_run(struct roll *r, struct ctl *ctl)
 {
-    struct client *CLEANUP(client_destroy) client = ctl_connect(ctl, true);
+    struct client *CLEANUP(client_destroy) client = ctl_connect(ctl, false);
     if (!client)
         return CTL_FAILED;
+    r->client = client;
+    int err = reach_cluster(r);
     if (!ctl->timeout_given)
         ctl->timeout_s = TIMEOUT_S;
-    r->client = client;
-    int err = prepare(r);
+    if (err == 0)
+        err = prepare(r);
     if (err == 0)
         err = run(r);
     if (err == 0) {
