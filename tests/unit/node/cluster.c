@@ -4,6 +4,7 @@
 #include "tests/unit/node/cluster.h"
 #include "cluster/base/level.h"
 #include "cluster/base/log.h"
+#include "cluster/node/member/level_floor.h"
 #include "cluster/node/replica/group.h"
 #include "cluster/store/pages/damage.h"
 
@@ -507,7 +508,7 @@ bool cluster_logged(const struct cluster *c, unsigned id, const char *text)
     return strstr(c->nodes[id - 1].log->str, text) != NULL;
 }
 
-unsigned cluster_leader(struct cluster *c)
+unsigned cluster_elected(struct cluster *c)
 {
     unsigned leader = 0;
     raft_term term = 0;
@@ -521,6 +522,12 @@ unsigned cluster_leader(struct cluster *c)
         }
     }
     return leader;
+}
+
+unsigned cluster_leader(struct cluster *c)
+{
+    const unsigned id = cluster_elected(c);
+    return id != 0 && level_floor_is_passed(c->nodes[id - 1].node) ? id : 0;
 }
 
 /* --- clients ---------------------------------------------------------------------------------- */

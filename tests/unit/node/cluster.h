@@ -103,6 +103,7 @@ bool cluster_rounds(struct cluster *c, unsigned rounds);
 void cluster_tick(struct cluster *c); /* and nothing else */
 void cluster_run(struct cluster *c, unsigned ticks);
 unsigned cluster_leader(struct cluster *c); /* that may serve, of the highest term; 0: none */
+unsigned cluster_elected(struct cluster *c); /* the same, even if it is below the floor */
 struct raft_status cluster_status(struct cluster *c, unsigned id);
 bool cluster_logged(const struct cluster *c, unsigned id, const char *text); /* ever */
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Requests and entries whose reads miss the caches (replica/cold_read.h, cold_apply.h). */
 #include "cluster/base/level.h"
-#include "cluster/node/member/level_floor.h"
 #include "cluster/node/replica/cold_read.h"
 #include "cluster/node/replica/table.h"
 #include "tests/unit/node/mount.h"
@@ -101,7 +100,6 @@ static struct rig rig_open(struct cluster_options o)
     r.k = client_at_leader(r.c, ROLE_CLIENT);
     r.leader = cluster_leader(r.c);
     r.follower = r.leader % 3 + 1;
-    EVENTUALLY(r.c, level_floor_is_passed(r.c->nodes[r.leader - 1].node));
     r.me = client_open_session(r.k);
     for (unsigned i = 0; i < 16; i++)
         put(&r, i, name_of(&r, i));

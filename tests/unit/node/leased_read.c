@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads under a mount's lease (cluster/node/leased_read.h). A leader that is cut off gets no read
  * point, so what it answers then took one round trip. */
-#include "cluster/node/member/level_floor.h"
 #include "cluster/node/replica/group.h"
 #include "tests/unit/node/bank.h"
 #include "tests/unit/node/mount.h"
@@ -21,7 +20,6 @@ static struct rig begin(void)
     struct rig r = {.c = cluster_create(&(struct cluster_options){.n = 3})};
     struct test_client *k = client_at_leader(r.c, ROLE_CLIENT);
     r.leader = cluster_leader(r.c);
-    EVENTUALLY(r.c, level_floor_is_passed(r.c->nodes[r.leader - 1].node));
     r.writer = client_open_session(k);
     assert_int_equal(client_put(k, r.writer, 1, ROW, "old"), 0);
     r.mount = mount_join(k, 0, client_open_session(k));

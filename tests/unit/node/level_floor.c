@@ -55,8 +55,14 @@ static struct cluster *called_by(const struct program *p, unsigned n, unsigned i
 {
     struct cluster *c = cluster_create(&(struct cluster_options){.n = n});
     keep_calling(c, id, p);
-    assert_int_not_equal(cluster_leader(c), 0);
+    assert_int_not_equal(cluster_elected(c), 0);
     return c;
+}
+
+static struct test_client *client_at_elected(struct cluster *c, enum role role)
+{
+    EVENTUALLY(c, cluster_elected(c) != 0);
+    return client_connect(c, cluster_elected(c), role, false);
 }
 
 static struct msg_status refusal(struct cluster *c, const struct program *p)
@@ -84,7 +90,7 @@ static const char *note_of(struct cluster *c, unsigned id)
 
 static struct answer end_the_wait(struct cluster *c, enum role role)
 {
-    struct test_client *k = client_at_leader(c, role);
+    struct test_client *k = client_at_elected(c, role);
     return status_of(c, client_wait(k, CLIENT_ASK(k, level_floor, &(struct msg_level_floor){0})));
 }
 
@@ -145,7 +151,7 @@ TEST(below_the_floor_a_request_adds_nothing_to_the_log)
     struct cluster *c = called_by(&old_mount, 1, 1);
     const struct msg_record_set m = {bytes_str("a"), RECORD_ANY, bytes_str("b")};
     const raft_index last = cluster_status(c, 1).last;
-    struct test_client *k = client_at_leader(c, ROLE_ADMIN);
+    struct test_client *k = client_at_elected(c, ROLE_ADMIN);
     assert_int_equal(status_of(c, client_wait(k, CLIENT_ASK(k, record_set, &m))).status, ERR_BUSY);
     assert_int_equal(cluster_status(c, 1).last, last);
     cluster_destroy(c);
@@ -196,7 +202,7 @@ TEST(a_program_that_keeps_calling_is_logged_once)
 TEST(a_refused_guest_is_listed_with_its_version)
 {
     struct cluster *c = called_by(&old_guest, 1, 1);
-    struct test_client *k = client_at_leader(c, ROLE_ADMIN);
+    struct test_client *k = client_at_elected(c, ROLE_ADMIN);
     struct msg_refused_list_reply reply;
     const struct frame f =
         client_wait(k, CLIENT_ASK(k, refused_list, &(struct msg_refused_list){0}));

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Mounts that listen to a group's leader (cluster/node/listen.h), over real nodes. */
-#include "cluster/node/member/level_floor.h"
 #include "cluster/kv/kv.h"
 #include "cluster/node/callback/callbacks.h"
 #include "cluster/node/replica/group.h"
@@ -12,7 +11,6 @@ static struct cluster *start(unsigned n, struct test_client **ret)
 {
     struct cluster *c = cluster_create(&(struct cluster_options){.n = n});
     *ret = client_at_leader(c, ROLE_CLIENT);
-    EVENTUALLY(c, level_floor_is_passed(c->nodes[cluster_leader(c) - 1].node));
     return c;
 }
 
@@ -177,7 +175,6 @@ TEST(a_leader_whose_files_went_back_to_an_old_copy_is_another_one)
     for (unsigned i = 0; i < 2; i++) {
         cluster_start(c, 1);
         k = client_at_leader(c, ROLE_CLIENT);
-        EVENTUALLY(c, level_floor_is_passed(c->nodes[0].node));
         terms[i] = join(k, me);
         cluster_run(c, LEASE);
         cluster_kill(c, 1);

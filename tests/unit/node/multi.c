@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/unit/node/multi.h"
-#include "cluster/node/member/level_floor.h"
 #include "cluster/node/replica/group.h"
 
 static struct group *replica(struct cluster *c, unsigned id, unsigned gid)
@@ -30,7 +29,6 @@ void multi_make(struct cluster *c, unsigned gid, const char *nodes)
     struct msg_status s;
     for (; *nodes; nodes++)
         members[m.n_members++].node = (uint32_t)(*nodes - '0');
-    EVENTUALLY(c, cluster_leader(c) && level_floor_is_passed(c->nodes[cluster_leader(c) - 1].node));
     struct test_client *k = client_at_leader(c, ROLE_ADMIN);
     struct frame f = client_wait(k, CLIENT_ASK(k, group_create, &m));
     T_OK(dec_status(f.body, &c->arena, &s));

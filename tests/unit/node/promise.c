@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What a leader promised to a mount does not change before the mount knows (cluster/node/write/invalidate.h). */
-#include "cluster/node/member/level_floor.h"
 #include "cluster/node/callback/callbacks.h"
 #include "cluster/node/replica/group.h"
 #include "tests/unit/node/bank.h"
@@ -21,7 +20,6 @@ static struct two begin(unsigned n)
 {
     struct two t = {.c = cluster_create(&(struct cluster_options){.n = n})};
     t.writer = client_at_leader(t.c, ROLE_CLIENT);
-    EVENTUALLY(t.c, level_floor_is_passed(t.c->nodes[cluster_leader(t.c) - 1].node));
     t.client = client_open_session(t.writer);
     struct test_client *k = client_at_leader(t.c, ROLE_CLIENT);
     t.mount = mount_join(k, 0, client_open_session(k));

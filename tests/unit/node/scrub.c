@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The scrub reads all replicas, repairs a damaged one where that is safe, and reports all else. */
-#include "cluster/node/member/level_floor.h"
 #include "cluster/kv/layout.h"
 #include "cluster/node/scrub/pass.h"
 #include "cluster/node/scrub/walk.h"
@@ -32,7 +31,7 @@ static struct cluster *filled(struct cluster *c)
             assert_int_equal(multi_put(c, session, ++seq, shard, arena_printf(&c->arena, "k%u", i),
                                        bytes_of(value, sizeof(value))),
                              0);
-    EVENTUALLY(c, cluster_leader(c) != 0 && level_floor_is_passed(node_of(c, cluster_leader(c))));
+    EVENTUALLY(c, cluster_leader(c) != 0);
     cluster_run(c, 50);
     return c;
 }
