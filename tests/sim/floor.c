@@ -4,7 +4,9 @@
  * node runs this program without the floor, and never raises the level. It and a new node refuse each other's hellos.
  * Throughout, a new node that has not flushed the level must log nothing that an old program would skip.
  *
- *     floor [N]    N fresh seeds, or 1; RAFTFS_SEED=n replays, RAFTFS_SIM_LOG=1 prints everything
+ *     floor [N [WORD]]    N fresh seeds, or 1, of the scripts whose fact has this word
+ *
+ * RAFTFS_SEED=n replays, RAFTFS_SIM_LOG=1 prints everything.
  */
 #include <stdio.h>
 #include "cluster/base/level.h"
@@ -52,7 +54,7 @@ static const struct profile steady = {
     .window = 1,
     .think = MS(200),
     .tables = true, /* a read may fail */
-    .flush_log_bytes = KIB(4),
+    .flush_log_bytes = KIB(8),
     .segment_bytes = KIB(128),
     .net_delay = MS(2),
     .net_jitter = MS(1),
@@ -349,18 +351,16 @@ static void set_full(struct sim *s, bool fails_flushes, bool shows_it)
 {
     for (struct sim_node *sn = s->nodes; sn < s->nodes + s->n; sn++) {
         store_mem_disk_set_room(sn->mem, fails_flushes ? STORE_MEM_NO_FLUSH : STORE_MEM_ROOM);
-        sn->disk->size = shows_it ? 1 : 0;
+        sn->disk->full = shows_it;
     }
 }
 
-/* Users can remove files only if all groups run. */
+/* Users can remove files only if all groups run. A node either begins no flush, or sees it fail. */
 static void disks_are_full(struct sim *s, unsigned shows_it)
 {
     scene_of(s)->exempt = ALL;
-    stop(s, ALL);
-    set_full(s, shows_it, shows_it);
     restart(s, ALL, NEW);
-    AWAIT(s, shows_it || furthest(s) >= LOGGED, STEP);
+    AWAIT(s, host_leader(s) != 0, MS(10));
     set_full(s, true, shows_it);
     AWAIT(s, have_passed(s, ALL) && host_leader_of(s, 1) != 0 && host_leader_of(s, 2) != 0, MS(10));
     set_full(s, false, false);
@@ -375,7 +375,7 @@ static void state_is_lost(struct sim *s, unsigned meets_next)
     const unsigned level = meets_next ? LEVEL_NEWEST : LEVEL_OLDEST;
     restart(s, ALL, NEW);
     AWAIT(s, all_are_at(s, level), MS(10));
-    pass(s, SEC(3)); /* until the log no longer has the level */
+    pass(s, LONG_WHILE); /* until no segment of the log has the level */
     host_stop(victim, END_POWER_LOSS);
     victim->damaged = true;
     damage_state(victim);
@@ -443,6 +443,8 @@ int main(int argc, char **argv)
     const uint64_t count = argc > 1 ? g_ascii_strtoull(argv[1], NULL, 10) : 1;
     trace_catch_signals();
     for (const struct script *script = scripts; script < scripts + ARRAY_LEN(scripts); script++) {
+        if (argc > 2 && !strstr(script->fact, argv[2]))
+            continue;
         for (uint64_t seed = first; seed < first + count; seed++)
             for (unsigned variant = 0; variant < script->variants; variant++)
                 run(script, variant, seed);

@@ -37,8 +37,11 @@ TEST(a_log_that_was_not_told_of_a_flush_is_told_at_the_next_start)
 {
     struct cluster *c = cluster_create(&(struct cluster_options){.n = 3, .flush_log_bytes = 1});
     struct test_client *k = client_at_leader(c, ROLE_CLIENT);
-    client_put_many(k, client_open_session(k), 1, 5);
+    const uint64_t me = client_open_session(k);
     unsigned late = cluster_leader(c) % 3 + 1;
+    client_put_many(k, me, 1, 4);
+    cluster_run(c, 2000 / TICK_MS); /* the entries of a new cluster's own duties are done */
+    client_put_many(k, me, 5, 5);
     raft_index last = cluster_status(c, late).last;
     assert_int_equal(cluster_status(c, late).persisted, last);
     assert_true(cluster_status(c, late).applied < last); /* it is told with the next heartbeat */

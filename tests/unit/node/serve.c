@@ -149,7 +149,7 @@ TEST(a_guest_may_ask_for_files_and_addresses_only)
     const struct net_peer guest = {
         .role = ROLE_GUEST, .guest = {.directory = "/home/ann"}, .text = "guest"};
     const struct msg_hello hello = {
-        .protocol = HELLO_PROTOCOL, .cluster = CLUSTER_ID, .software = bytes_str("raftfs 0.1.0")};
+        .protocol = HELLO_PROTOCOL, .cluster = CLUSTER_ID, .software = test_software()};
     struct test_client *k = client_raw(c, 1, &guest);
     struct enc e = {0};
     FRAME(&e, hello, 0, &hello);

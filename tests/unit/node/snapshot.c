@@ -349,7 +349,9 @@ TEST(the_leader_knows_how_far_a_transfer_is)
     cluster_run(c, 5);
     assert_true(snapshot_progress(group_at(c, leader), late, &p));
     assert_int_equal(p.sent, cluster_counter(c, late, "snapshot_bytes_received"));
-    assert_true(p.total > MIB(3) && p.sent < p.total && !p.waiting);
+    assert_true(p.sent < p.total && !p.waiting);
+    /* The page files count once the follower has the tables, and has said which of them it needs. */
+    EVENTUALLY(c, snapshot_progress(group_at(c, leader), late, &p) && p.total > MIB(3));
     assert_false(snapshot_progress(group_at(c, leader), 6 - leader - late, &p));
     cluster_destroy(c);
 }
