@@ -23,8 +23,9 @@ quietly() {
 }
 
 if [ $# = 0 ]; then
-    quietly sh "$top/cluster/archive/build.sh" "$T/made"
-    set -- "$T"/made/*.tar.gz
+    # shellcheck disable=SC2016 # the inner shell expands them
+    quietly sh -c 'sh "$1/cluster/archive/build.sh" "$2/made" >"$2/printed"' sh "$top" "$T"
+    set -- "$(cat "$T/printed")" # as in the README
 fi
 archive=$(realpath -e "$1")
 for number in 637 820; do RAFTFS_ARCHIVE=$archive sh "$top/tests/sh/$number"-*.sh; done

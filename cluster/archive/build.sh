@@ -1,6 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# build.sh [--sources] [DIR] - makes raftfs-VERSION-ARCH.tar.gz of this tree, and puts it into DIR (build/archive).
+# build.sh [--sources] [DIR] - makes raftfs-VERSION-ARCH.tar.gz of this tree, puts it into DIR (build/archive), and
+# prints its path.
 #
 # It builds in a temporary Debian 12, so the libraries have today's security updates, whatever this machine runs.
 # --sources also downloads their source packages, which must be published with the archive.
@@ -60,4 +61,4 @@ mmdebstrap --verbose --variant=apt --dpkgopt=force-unsafe-io --include="dpkg-dev
     "deb ${MIRROR:-http://deb.debian.org/debian} bookworm main" \
     "deb ${SECURITY_MIRROR:-http://deb.debian.org/debian-security} bookworm-security main" >&2
 cp -r out/* "$out"
-for made in out/*; do echo "$out/${made#*/}"; done
+echo "$out/$(basename out/*.tar.gz)"
