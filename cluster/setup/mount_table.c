@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/setup/mount_table.h"
 
+#include <libmount.h>
 #include <string.h>
+#include "cluster/base/bytes.h"
 
 #define BLANKS    " \t\r"
 #define BINDS_MAX 16 /* in a chain, which may be a cycle */
@@ -11,15 +13,15 @@
 /* Moves *at to the end of the next field, if there is one. */
 static char *take_field(const char **at)
 {
-    GString *field = g_string_new(NULL);
-    for (const char *p = *at + strspn(*at, BLANKS); !strchr(BLANKS, *p); *at = p)
-        if (*p == '\\' && strspn(p + 1, "01234567") >= 3) {
-            g_string_append_c(field, (char)((p[1] & 7) << 6 | (p[2] & 7) << 3 | (p[3] & 7)));
-            p += 4;
-        } else {
-            g_string_append_c(field, *p++);
-        }
-    return g_string_free(field, FALSE);
+    const char *start = *at + strspn(*at, BLANKS);
+    const size_t n = strcspn(start, BLANKS);
+    if (n == 0)
+        return g_strdup("");
+    *at = start + n;
+    g_autofree char *escaped = g_strndup(start, n);
+    char *field = mnt_unmangle(escaped);
+    ASSERT(field);
+    return field;
 }
 
 static char *tidy_path(const char *path)
@@ -174,16 +176,14 @@ const struct mount_line *mount_table_cluster(const GPtrArray *fstab, const struc
 
 /* --- options --- */
 
-/* Returns what follows the name of its last occurrence, or NULL. Commas in quotes separate nothing. */
+/* Returns what follows the name of its last occurrence, or NULL. mnt_optstr_get_option finds the first. */
 static const char *find_option(const struct mount_line *line, const char *option)
 {
     const char *found = NULL;
-    for (const char *p = line->options->str; *p; p += *p == ',') {
-        if (g_str_has_prefix(p, option) && strchr(",=", p[strlen(option)]))
-            found = p + strlen(option);
-        for (bool is_quoted = false; *p && (is_quoted || *p != ','); p++)
-            is_quoted ^= *p == '"';
-    }
+    char *at = line->options->str, *name;
+    for (size_t n; mnt_optstr_next_option(&at, &name, &n, NULL, NULL) == 0;)
+        if (bytes_eq(bytes_of(name, n), bytes_str(option)))
+            found = name + n;
     return found;
 }
 

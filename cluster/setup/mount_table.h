@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * mount_table.h - a table in the format of fstab(5), which /proc/mounts has too. Unlike libmount, it
- * keeps every byte that it was not asked to change, and never looks at a mount point, which may hang.
+ * mount_table.h - a table in the format of fstab(5), which /proc/mounts has too. libmount reads its
+ * escapes and options. Unlike a libmnt_table, it keeps every byte that it was not asked to change, and never
+ * looks at a mount point, which may hang.
  *
  * A table is a GPtrArray that owns one struct mount_line for each line. Any thread.
  */

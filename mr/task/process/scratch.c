@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <glib.h>
 #include <grp.h>
+#include <libmount.h>
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,6 +15,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "cluster/base/fd.h"
+
+#define MOUNTINFO "/proc/self/mountinfo"
 
 int scratch_open(struct errmsg *msg)
 {
@@ -49,45 +52,44 @@ static size_t find_closed(const char *dir, const struct sandbox *user)
     return n;
 }
 
-/* Unmounts the raftfs mounts that lie below the directory `below`, or whose device the mountinfo text
- * `original` lacks. Either may be NULL. */
-static void leave_raftfs(const char *below, const char *original)
+/* Unmounts the raftfs mounts that lie below the directory `below`, or whose device the table `original`
+ * lacks. Either may be NULL. */
+static void leave_raftfs(const char *below, struct libmnt_table *original)
 {
-    char *text = NULL;
-    if (!g_file_get_contents("/proc/self/mountinfo", &text, NULL, NULL))
-        return;
-    char **lines = g_strsplit(text, "\n", -1);
-    for (char **l = lines; *l; l++) {
-        char *type = strstr(*l, " - ");
-        if (!type || !g_str_has_prefix(type, " - fuse.raftfs "))
+    struct libmnt_table *table = mnt_new_table_from_file(MOUNTINFO);
+    struct libmnt_iter *iter = mnt_new_iter(MNT_ITER_FORWARD);
+    struct libmnt_fs *fs;
+    while (table && iter && mnt_table_next_fs(table, iter, &fs) == 0) {
+        const char *at = mnt_fs_get_target(fs);
+        if (g_strcmp0(mnt_fs_get_fstype(fs), "fuse.raftfs") != 0)
             continue;
-        *type = '\0';
-        char **fields = g_strsplit(*l, " ", -1), *at = g_strcompress(fields[4]);
-        g_autofree char *device = g_strdup_printf(" %s /", fields[2]);
-        if ((below && g_str_has_prefix(at, below)) || (original && !strstr(original, device)))
+        if ((below && g_str_has_prefix(at, below)) ||
+            (original && !mnt_table_find_devno(original, mnt_fs_get_devno(fs), MNT_ITER_FORWARD)))
             (void)umount2(at, MNT_DETACH | UMOUNT_NOFOLLOW);
-        g_free(at);
-        g_strfreev(fields);
     }
-    g_strfreev(lines);
-    g_free(text);
+    mnt_free_iter(iter);
+    mnt_unref_table(table);
 }
 
 void scratch_follow_unmounts(int original)
 {
-    g_autoptr(GString) text = g_string_new(NULL);
-    char buf[4096];
-    ssize_t k;
-    while ((k = pread(original, buf, sizeof buf, (off_t)text->len)) > 0)
-        g_string_append_len(text, buf, k);
-    if (k == 0)
-        leave_raftfs(NULL, text->str);
+    int copy = lseek(original, 0, SEEK_SET) == 0 ? fcntl(original, F_DUPFD_CLOEXEC, 0) : -1;
+    FILE *file = copy < 0 ? NULL : fdopen(copy, "r");
+    if (!file) {
+        close_fd(&copy);
+        return;
+    }
+    struct libmnt_table *table = mnt_new_table();
+    if (table && mnt_table_parse_stream(table, file, MOUNTINFO) == 0)
+        leave_raftfs(NULL, table);
+    mnt_unref_table(table);
+    (void)fclose(file);
 }
 
 int scratch_open_way(const char *dir, const struct sandbox *user)
 {
     size_t closed = find_closed(dir, user);
-    int original = closed ? open("/proc/self/mountinfo", O_RDONLY | O_CLOEXEC) : -1;
+    int original = closed ? open(MOUNTINFO, O_RDONLY | O_CLOEXEC) : -1;
     if (original < 0 || unshare(CLONE_NEWNS) < 0) {
         close_fd(&original);
         return -1;
