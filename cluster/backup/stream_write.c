@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 #include <zstd.h>
+#include "cluster/base/fd.h"
 
 #define PACK_LEVEL 1 /* faster than a disk; the next ones gain little */
 
@@ -22,16 +23,10 @@ struct stream_writer {
 
 static void write_all(struct stream_writer *w, const uint8_t *p, size_t n)
 {
-    while (w->err == 0 && n > 0) {
-        ssize_t did = write(w->fd, p, n);
-        if (did < 0 && errno != EINTR)
-            w->err = err_from_errno(errno);
-        if (did <= 0)
-            continue;
-        p += did;
-        n -= (size_t)did;
-        w->written += (uint64_t)did;
-    }
+    if (w->err == 0 && fd_write_all(w->fd, bytes_of(p, n)) < 0)
+        w->err = err_from_errno(errno);
+    if (w->err == 0)
+        w->written += n;
 }
 
 static void write_section(struct stream_writer *w, char kind, struct bytes b)

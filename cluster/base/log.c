@@ -10,6 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 #include "cluster/base/clock.h"
+#include "cluster/base/fd.h"
 #include "cluster/base/log_syslog.h"
 
 #define LINE_MAX_BYTES 4096
@@ -93,20 +94,6 @@ static size_t escape(char *line, size_t at, size_t cap, const char *text)
     return at;
 }
 
-/* One write per line, so that lines of several threads and processes do not mix. */
-static void write_line(int fd, const char *p, size_t n)
-{
-    while (n) {
-        ssize_t w = write(fd, p, n);
-        if (w < 0 && errno == EINTR)
-            continue;
-        if (w <= 0)
-            return; /* nowhere left to tell it */
-        p += w;
-        n -= (size_t)w;
-    }
-}
-
 /* What syslog(3) adds by itself: when, how bad, who. */
 static size_t put_head(char *line, size_t cap, enum log_level level)
 {
@@ -142,7 +129,8 @@ static void emit(enum log_level level, uint64_t suppressed, const char *fmt, va_
         log_syslog_line(level, line);
     } else {
         line[n++] = '\n';
-        write_line(fd, line, n);
+        /* One write per line, so that lines of several threads and processes do not mix. */
+        (void)!fd_write_all(fd, bytes_of(line, n));
     }
     errno = saved;
 }
