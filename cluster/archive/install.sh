@@ -140,6 +140,8 @@ check() {
     before=$(state) build=$(info build)
     [ "$before" != other ] || $replace ||
         die "$PREFIX has programs of raftfs that are from no archive, as after \`meson install\`; --replace replaces them"
+    # This archive's raftfsctl serves only where none is installed.
+    PATH=$PREFIX/sbin:$PATH:$source/sbin sh "$source/libexec/raftfs/check-running" || exit 1
 }
 
 # --- installing ---

@@ -33,6 +33,7 @@ install_files() {
     rm "$tree/lib/tmpfiles.d/raftfs.conf"
     find "$tree" -type d -empty -delete
     install "$here/install.sh" "$tree/sbin/raftfs-install"
+    install "$here/../install/check-running.sh" "$tree/libexec/raftfs/check-running"
 }
 
 add_license() { # LIBRARY PATH
