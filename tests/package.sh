@@ -51,10 +51,11 @@ no_warnings "$T/log" || {
     echo "package: failed: the compiler of $release warns"
     exit 1
 }
+package=$T$(tail -n 1 "$T/log") # as in raftfs-tutorial(7)
 rm -rf --one-file-system "$T/builder"
 
 unset RAFTFS_CCACHE
-sh "$top/tests/lib/debian.sh" -r "$release" "$T/debian" "$T"/work/packages/raftfs_*.deb
+sh "$top/tests/lib/debian.sh" -r "$release" "$T/debian" "$package"
 cp "$top/tests/lib/count.sh" "$T/debian/root"
 cat >"$T/debian/root/main" <<'END'
 set -eux

@@ -27,6 +27,9 @@ spec() { recipe "$@" | sed "s|duckdb|$duckdb|"; }
 alone "select city, sum(amount), count(*) from 'mnt/sales/*.parquet' group by all"
 spec raftfs-tasks.7 parquet | job_expect parquet want
 { spec raftfs-tasks.7 parquet && echo 'split: 4K'; } | job_expect split want
+alone "select city, amount::int % 2, sum(amount) from 'mnt/sales/*.parquet' group by all"
+{ spec raftfs-tasks.7 parquet | sed '/^reduce/d; s/sum(amount), count(\*)/amount::int % 2 as year, sum(amount) a/' &&
+    recipe raftfs-tasks.7 parquet-then; } | job_expect two-columns want
 alone "select city, median(amount) from 'mnt/sales/*.csv' group by all"
 spec raftfs-job.5 median | job_expect median want
 alone "select city, median(amount) from 'mnt/sales/*.jsonl' group by all"
