@@ -361,7 +361,7 @@ static void disks_are_full(struct sim *s, unsigned shows_it)
     scene_of(s)->exempt = ALL;
     restart(s, ALL, NEW);
     AWAIT(s, host_leader(s) != 0, MS(10));
-    set_full(s, true, shows_it);
+    set_full(s, !shows_it, shows_it);
     AWAIT(s, have_passed(s, ALL) && host_leader_of(s, 1) != 0 && host_leader_of(s, 2) != 0, MS(10));
     set_full(s, false, false);
 }
