@@ -13,10 +13,10 @@ struct program {
     const char *software;
 };
 
-static const struct program old_mount = {
-    .peer = {.role = ROLE_CLIENT, .text = "the laptop"}, .software = "raftfs 0.6.0 levels=1-9"};
-static const struct program old_guest = {
-    .peer = {.role = ROLE_GUEST, .text = "the desk"}, .software = "raftfs 0.6.0 levels=1-9"};
+static const struct program old_mount = {.peer = {.role = ROLE_CLIENT, .text = "the laptop"},
+                                         .software = "raftfs 0.6.0 levels=1-9"};
+static const struct program old_guest = {.peer = {.role = ROLE_GUEST, .text = "the desk"},
+                                         .software = "raftfs 0.6.0 levels=1-9"};
 static const struct program old_reader = {
     .peer = {.role = ROLE_CLIENT, .read_only = true, .text = "the monitor"},
     .software = "raftfs 0.6.0 levels=1-9"};
@@ -220,6 +220,20 @@ TEST(a_refused_guest_is_forgotten_when_it_returns_upgraded)
     upgraded.software = as_text(c, test_software());
     (void)call(c, 1, &upgraded);
     EVENTUALLY(c, cluster_counter(c, 1, "refused_programs") == 0);
+    cluster_destroy(c);
+}
+
+/* A client that is told BUSY asks the same node again. */
+TEST(a_follower_below_the_floor_sends_clients_to_the_leader)
+{
+    struct cluster *c = called_by(&old_mount, 3, 1);
+    const unsigned leader = cluster_elected(c);
+    struct test_client *k = client_connect(c, leader % 3 + 1, ROLE_CLIENT, false);
+    const struct msg_session_open open = {.nonce = 1};
+    struct msg_status m;
+    T_OK(dec_status(client_wait(k, CLIENT_ASK(k, session_open, &open)).body, &c->arena, &m));
+    assert_int_equal(m.status, ERR_NOT_LEADER);
+    assert_int_equal(m.leader, leader);
     cluster_destroy(c);
 }
 
