@@ -1,22 +1,28 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: cluster/backup fs/fuse
-# Each release that has backups writes a chain, and the present program shows the same files as that release's mount.
+# The chain of backups of each release is mounted and restored, with the files that the release's own mount showed.
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/backup_mount.sh"
+. "$top/tests/lib/frozen.sh"
+[ "$(id -u)" = 0 ] || skip "run as root, to read the files of other users"
 
-for release in $(releases_from 5); do
+for release in $(frozen_releases 5); do
     say "$release"
-    need_release $release
-    PATH=$released
-    RAFTFS_WRITEBACK='' new_store_mount $release || fail "mount"
-    mkdir backups && fill_tree m || fail "write"
-    wait_for 60 raftfsctl -c store/admin.conf backup backups || fail "the full backup"
-    cp m/a/large m/clone && echo more >>m/hard && rm m/a/none || fail "change"
-    [ "$its_level" -lt 7 ] || wait_for 60 setfacl -m u:12:r m/hard || fail "setfacl"
-    back_up_store | grep -q '\.part$' || fail "an incremental backup"
-    PATH=$present
-    backup_mount old backups || fail "mount the backup"
-    same_tree m old "the files of $release"
-    unmount old && unmount m && rm -r backups || fail "unmount"
+    mkdir "$release" && tar -xf "$top/tests/data/backups/$release.tar.xz" -C "$release" || fail "unpack"
+    expected=$release/expected
+    backup_mount old "$T/$release/backups" || fail "mount the chain"
+    matches old/early early
+    unmount old || fail "unmount"
+    mkdir "$release/full" && cp "$release"/backups/*.full "$release/full" && backup_mount old "$T/$release/full" ||
+        fail "mount the full backup"
+    matches old/early first
+    unmount old || fail "unmount"
+
+    raftfsctl init "$T/cluster" --nodes 1 --port "$(free_port)" --shards 128 >init.log || fail "init"
+    nodes_start 1
+    ctl restore "$release/backups" >restore.log 2>&1 && cluster_mount new || fail "restore"
+    matches new/early early
+    same "$(cat new/jobs/ended/out/part-*)" 600 "the result of a job"
+    unmount new && node_kill 1 && rm -r cluster || fail "unmount"
 done

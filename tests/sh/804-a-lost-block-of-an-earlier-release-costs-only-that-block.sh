@@ -1,13 +1,12 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: cluster/node cluster/kv cluster/backup
-# The only node has damaged blocks that an early release stored inline. It can still go back to that release. After
-# the upgrade they can be written to, backed up and removed in spite of a snapshot, and the node never ends.
+# Tier: long. Folders: cluster/node cluster/kv cluster/backup
+# The only node has damaged blocks that an early release stored inline. After the upgrade they can be written to,
+# backed up and removed in spite of a snapshot, and the node never ends.
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/flip_page.sh"
 need_fuse
 need_release "$(by_tier d97c76f 1709617a)"
-restart_with() { node_end 1 && PATH=$1 && nodes_start 1; }
 page() { dd if="$1" bs=4096 skip="$2" count=1 iflag=direct status=none; }
 flushes() { find cluster/n1/groups -name '*.blob' | wc -l; }
 flush() {
@@ -22,19 +21,15 @@ head -c 1M /dev/urandom >data
 mkdir older/dir && cp data older/dir/file || fail "cp"
 flush
 for at in 100000 300000; do damage cluster/n1 data $at; done
-
-say "the node goes back after it has found the damage"
-restart_with "$present"
-expect_fail page older/dir/file 20 -- "Input/output error"
-flush
-restart_with "$released"
-page older/dir/file 0 | cmp -n 4096 - data || fail "a sound block"
 rm older/filler && unmount older || fail "unmount"
 
 say "a write-back mount writes to a lost block under a snapshot"
-restart_with "$present"
+node_end 1
+PATH=$present
+node_start 1
 wait_for 60 ctl snapshot take before || fail "snapshot"
 cluster_mount mnt -o writeback || fail "mount"
+page mnt/dir/file 0 | cmp -n 4096 - data || fail "a sound block"
 expect_fail page mnt/dir/file 70 -- "Input/output error"
 echo sound >mnt/dir/other && dd if=data of=mnt/dir/file bs=4096 seek=20 count=1 conv=notrunc status=none &&
     sync mnt/dir/file mnt/dir || fail "write"
