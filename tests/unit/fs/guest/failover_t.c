@@ -57,7 +57,7 @@ static struct buf *deliver(uint32_t node, struct bytes message, struct client_ca
     struct msg_files m;
 
     T_OK(dec_files(message, &a, &m));
-    guests_serve(servers[node].guests, program.key, m.mount, &program.rights, m.request, &answer);
+    serve_as_raftfsd(servers[node].guests, &program, m.mount, m.request, &answer);
     if (relay_error_of(enc_view(&answer)) == EREMOTE)
         forward(m.request, &answer);
     if (sends_no_states && answer.n)

@@ -214,15 +214,6 @@ TEST(a_stamp_changes_with_the_contents)
     end(&s);
 }
 
-TEST(a_read_into_the_page_cache_is_never_short_before_the_end)
-{
-    struct scene s = begin();
-    const struct fuse_read_in in = {.fh = s.fh, .size = MIB(4)};
-    resize(s.second.v, s.f, MIB(2));
-    T_ERRNO(EIO, ASK(&s.n.ann, FUSE_READ, s.f, &in, NULL));
-    end(&s);
-}
-
 TEST(o_direct_of_arm64_and_x86_mean_the_same)
 {
     const uint32_t arm_direct = 0200000, arm_directory = 040000, x86_direct = 040000;

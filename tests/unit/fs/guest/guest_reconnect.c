@@ -26,7 +26,7 @@ static struct buf *deliver(struct bytes message)
     struct msg_files m;
 
     T_OK(dec_files(message, &a, &m));
-    guests_serve(node.guests, program.key, m.mount, &program.rights, m.request, &answer);
+    serve_as_raftfsd(node.guests, &program, m.mount, m.request, &answer);
     enc_files_reply(&e, &(struct msg_files_reply){.answer = enc_view(&answer)});
     return buf_copy(enc_view(&e));
 }

@@ -236,3 +236,19 @@ int k_lock(struct kernel *k, uint32_t opcode, uint64_t node, uint64_t fh, uint64
         .fh = fh, .owner = owner, .lk = {.end = INT64_MAX, .type = (uint32_t)type, .pid = 42}};
     return ASK(k, opcode, node, &in, NULL);
 }
+
+void serve_as_raftfsd(struct guests *guests, const struct kernel *k, uint64_t mount,
+                      struct bytes request, struct enc *answer)
+{
+    struct fuse_in_header in;
+
+    memcpy(&in, request.p, sizeof(in));
+    if (in.opcode != GUEST_WATCH) {
+        guests_serve(guests, k->key, mount, &k->rights, request, answer);
+        return;
+    }
+    const struct guest_watch_out out = {.advice = GUEST_STAY, .wants_callers = 1};
+    const struct fuse_out_header head = {.len = sizeof(head) + sizeof(out), .unique = in.unique};
+    enc_raw(answer, &head, sizeof(head));
+    enc_raw(answer, &out, sizeof(out));
+}

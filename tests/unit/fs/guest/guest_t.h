@@ -69,3 +69,7 @@ int k_getattr(struct kernel *k, uint64_t node, struct fuse_attr *ret);
 const char *k_list(struct kernel *k, uint64_t dir);
 /* type: F_WRLCK .. */
 int k_lock(struct kernel *k, uint32_t opcode, uint64_t node, uint64_t fh, uint64_t owner, int type);
+
+/* guests_serve for a request of k's certificate. A GUEST_WATCH, which raftfsd answers itself, gets GUEST_STAY. */
+void serve_as_raftfsd(struct guests *guests, const struct kernel *k, uint64_t mount,
+                      struct bytes request, struct enc *answer);
