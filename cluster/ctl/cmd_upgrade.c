@@ -60,7 +60,12 @@ static int store_hold(struct upgrade *u, bool held, struct errmsg *msg)
 
 static int hold(struct upgrade *u, struct errmsg *msg)
 {
-    const unsigned before = MAX(u->level.level, LEVEL_OLDEST);
+    const unsigned before = u->level.level;
+    if (before < LEVEL_OLDEST)
+        return errmsg_set(msg, -ERR_FORMAT,
+                          "no hold can keep this version below feature level %u; see raftfsctl "
+                          "health and raftfs-upgrade(7)",
+                          LEVEL_OLDEST);
     int err = store_hold(u, true, msg);
     if (err < 0)
         return err;
@@ -179,7 +184,10 @@ static void print_text(const struct upgrade *u)
         printf("A roll to %s is unfinished; if it has stopped, repeat `raftfsctl upgrade roll` "
                "with the same options\n",
                claim.builds);
-    if (u->level.held)
+    if (u->level.level < LEVEL_OLDEST)
+        printf("The nodes serve nothing until the level is %u; see raftfsctl health\n",
+               LEVEL_OLDEST);
+    else if (u->level.held)
         printf("Programs can go back to a version of this level until: raftfsctl upgrade finish\n");
 }
 

@@ -50,8 +50,10 @@ void refused_programs_finish(struct refused_programs *p)
     p->n = 0;
 }
 
-static const char *remedy(const struct refused_program *p)
+static const char *remedy(const struct refused_program *p, unsigned cluster_level)
 {
+    if (cluster_level < LEVEL_OLDEST) /* the upgrade may be a mistake, and can still be undone */
+        return "go back to that version, or back up and stop it; see raftfs-upgrade(7)";
     if (p->node != 0)
         return "install the new version there, and restart the node";
     if (p->level >= LEVEL_OLDEST)
@@ -75,6 +77,6 @@ void health_refused_programs(const struct health_view *v, GArray *ret)
                      " s ago, because it runs %s (feature level %u): %s",
                      who, printable_text(&a, p->from), p->silent_ms / 1000,
                      p->version.n ? printable_text(&a, p->version) : "the first release", p->level,
-                     remedy(p));
+                     remedy(p, v->level->level));
     }
 }

@@ -44,6 +44,8 @@ static bool forget(GArray *all, const struct conn *c, uint32_t node)
 
 void too_old_add(const struct conn *c, const struct msg_hello *hello, const char *why)
 {
+    if (c->role == ROLE_NODE && hello->node == 0) /* a service of a node, which is listed itself */
+        return;
     struct node *n = c->node;
     GArray *all = live_list(n);
     struct levels levels = {0};

@@ -199,6 +199,16 @@ TEST(a_program_that_keeps_calling_is_logged_once)
     cluster_destroy(c);
 }
 
+TEST(the_job_service_of_an_older_node_is_not_listed_as_a_mount)
+{
+    struct program service = old_mount;
+    service.peer.role = ROLE_NODE;
+    service.peer.node = 2;
+    struct cluster *c = called_by(&service, 3, 1);
+    assert_int_equal(cluster_counter(c, 1, "refused_programs"), 0);
+    cluster_destroy(c);
+}
+
 TEST(a_refused_guest_is_listed_with_its_version)
 {
     struct cluster *c = called_by(&old_guest, 1, 1);

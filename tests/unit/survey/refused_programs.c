@@ -74,10 +74,10 @@ static struct refused_program program(enum role role, uint64_t silent_ms)
 }
 
 /* The text of the notice of that program; NULL: there is none. */
-static char *notice_of(struct refused_program p)
+static char *notice_at(unsigned cluster_level, struct refused_program p)
 {
     const struct refused_programs one = {.all = &p, .n = 1};
-    const struct status_level level = {.level = LEVEL_NEWEST, .next = LEVEL_NEWEST};
+    const struct status_level level = {.level = cluster_level, .next = LEVEL_NEWEST};
     g_autoptr(GArray) findings = findings_new();
     health_refused_programs(&(struct health_view){.level = &level, .refused_programs = &one},
                             findings);
@@ -93,7 +93,7 @@ static char *notice_of(struct refused_program p)
 
 static bool notice_has(struct refused_program p, const char *part)
 {
-    g_autofree char *text = notice_of(p);
+    g_autofree char *text = notice_at(LEVEL_NEWEST, p);
     return text && strstr(text, part);
 }
 
@@ -170,6 +170,14 @@ TEST(a_refused_node_is_named_by_its_id)
     p.node = 4;
     assert_true(notice_has(p, "n4 at 10.0.0.9"));
     assert_true(notice_has(p, "restart the node"));
+}
+
+TEST(below_the_floor_nobody_is_told_to_upgrade_another_node)
+{
+    struct refused_program p = program(ROLE_NODE, 0);
+    p.node = 4;
+    g_autofree char *text = notice_at(TOO_OLD, p);
+    T_CONTAINS(text, "go back to that version, or back up");
 }
 
 TEST(only_a_mount_of_the_last_release_is_told_to_restart_in_place)
