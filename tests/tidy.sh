@@ -267,10 +267,15 @@ for test in tests/sh/[0-9]*.sh; do
 done
 
 # Only raftfs-upgrade(7) speaks of other releases, so that all other pages describe today's product.
-grep -HniE -e '\blevels? [0-9]|(^|[^0-9.])0\.[0-9]+\.[0-9]+([^0-9.]|\.?$)|\b(d97c76f|1709617a|8a6a4542|5368616e|6b41d847|bffc5595)' \
+grep -HniE -e '\blevels? [0-9]|(^|[^0-9.])0\.[0-9]+\.[0-9]+([^0-9.]|\.?$)|\b(d97c76f|1709617a|8a6a4542|5368616e|6b41d847|bffc5595|abe2c656)' \
     -e '\b(older|earlier) (release|level)|\bolder version' README.md man/*.[1-8] |
     grep -v -e '^man/raftfs-upgrade\.7:' -e ' image: docker\.io/' >"$list"
 complain_of "belongs in raftfs-upgrade(7)" <"$list"
+
+# Code that compares with a level below LEVEL_OLDEST serves no program that can connect. Stored data has names of its own.
+oldest=$(sed -n 's/^#define LEVEL_OLDEST //p' cluster/base/level.h)
+grep -rnwE "LEVEL_($(seq -s '|' "$oldest"))" cluster fs mr tests >"$list"
+complain_of "names a level that every cluster has (cluster/base/level.h)" <"$list"
 
 # A planted bug that is not planted shows nothing.
 misfits=$(sh tests/mutate/run.sh --fits) || complain "tests/mutate/bugs: $misfits"

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * level_raise.h - when the feature level rises (base/level.h): the leader of group 0 logs the next
- * one when all speak it, unless an administrator holds the upgrade.
+ * one when all speak it, unless an administrator holds the upgrade. Below LEVEL_OLDEST other rules
+ * apply (member/level_floor.h).
  *
  * "All" means
  *   - every member, learners too: each must be linked, and heard just now. But a first member that
- *     has never been met is awaited for 10 s only, or a new cluster would lack most features;
+ *     has never been met is awaited for 10 s only, or a new cluster would lack the newest features;
  *   - a node that has a record but is not in the configuration, because it is half added or half
  *     removed: only while it is linked;
  *   - every client that is connected to any member: they tell each other, for any of them may lead

@@ -7,7 +7,7 @@
 need_git
 PATH=$bin/mr/local:$bin/mr:$PATH
 number=$(sed -n "s/^  version: '\(.*\)',/\1/p" "$top/meson.build")
-level() { sed -n "s/^#define LEVEL_$1 LEVEL_//p" "$top/cluster/base/level.h"; }
+level() { sed -n "s/^#define LEVEL_$1 [A-Z_]*//p" "$top/cluster/base/level.h"; }
 
 say "all programs print the same"
 version=$(raftfsd --version | cut -d ' ' -f 2-)
