@@ -117,6 +117,7 @@ void fuzz_seeds(void)
     specs_of_release("5368616e", seed);
     specs_of_release("6b41d847", seed);
     specs_of_release("bffc5595", seed);
+    specs_of_release("abe2c656", seed);
     fuzz_seed_text("input: /a\nmap: @grep -i -n '(a|b+)[[:alpha:]]{2,3}$'\n");
     fuzz_seed_text("input: /a\nsort: -t, -k2,2n\nreduce: cat\n");
     fuzz_seed_text("input: /a\nreduce: @sort -u -k1,1g -k2,2h\nout-columns: a,'b c'\n");

@@ -55,6 +55,11 @@ TEST(specs_of_the_sixth_release_keep_their_meaning)
     specs_of_release("bffc5595", expect_plan);
 }
 
+TEST(specs_of_the_seventh_release_keep_their_meaning)
+{
+    specs_of_release("abe2c656", expect_plan);
+}
+
 TEST(any_byte_but_a_blank_can_be_written_as_the_separator)
 {
     for (int c = 1; c < 256; c++) {
