@@ -112,7 +112,7 @@ build_releases() {
 
 # Likewise.
 pack_archives() {
-    for label in first next; do sh "$top/tests/lib/archive.sh" "$build/gcc" $label >/dev/null 2>&1; done
+    for label in first next released; do sh "$top/tests/lib/archive.sh" "$build/gcc" $label >/dev/null 2>&1; done
 }
 
 # Lowers the priority of the subshell that calls it. $$ is not that subshell.

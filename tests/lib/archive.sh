@@ -4,6 +4,7 @@
 #
 # Each LABEL gives another build of the same sources. $RAFTFS_ARCHIVE names a finished archive to use for the default
 # label, "first". Exits 77 where no archive can be made.
+# The label "released" gives the last release instead, packed by its own script.
 set -eu
 label=${2:-first}
 [ "$label" != first ] || [ -z "${RAFTFS_ARCHIVE:-}" ] || exec realpath -e "$RAFTFS_ARCHIVE"
@@ -12,6 +13,19 @@ grep -qx VERSION_CODENAME=bookworm /etc/os-release || {
     echo "skipped: the archive is made on Debian 12" >&2
     exit 77
 }
+if [ "$label" = released ]; then
+    release=$(sh "$top/tests/lib/release.sh" --list | tail -n 1)
+    sh "$top/tests/lib/release.sh" "$1" "$release" >&2
+    cd "$1/released/$release"
+    exec 9>"$PWD.lock"
+    flock 9
+    if [ ! -e archive/packed ]; then
+        ninja mr/local/raftfs-run >/dev/null
+        sh "$PWD.source/cluster/archive/pack.sh" . archive >/dev/null
+        touch archive/packed
+    fi
+    exec ls "$PWD"/archive/*.tar.gz
+fi
 cd "$1"
 dir=$PWD/archives/$label
 mkdir -p "$dir"

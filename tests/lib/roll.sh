@@ -3,7 +3,7 @@
 #
 # The machines see two builds, `first` and `next`, as /run/work/NAME.tar.gz, and unpacked in /run/work/NAME.
 #
-#   add_released_archive        after need_last_release: they see a third build, `released`, packed by that release
+#   add_archive released        they see a third build, the last release
 #   start_cluster N [NAME]      boots N machines with `first`, or that build. 1 to 3 have a node and /mnt/kv; 4 has an administrator's key
 #   roll_until K STEP OPTION    starts a roll, and holds it before that step, for kill_roll or continue_to_failure
 #   roll K [OPTION...]          runs it on machine K, with its output in roll.log
@@ -13,21 +13,13 @@
 
 # shellcheck shell=sh disable=SC2154,SC2016,SC2034 # sh/lib.sh sets variables; the machines expand the commands
 . "$top/tests/lib/systemd_machines.sh"
-share_archive() { # NAME FILE
-    mkdir "$shared/$1" && cp "$2" "$shared/$1.tar.gz" && tar -xzf "$2" --strip-components 1 -C "$shared/$1" || fail "unpack $2"
+add_archive() { # LABEL
+    archive=$(sh "$top/tests/lib/archive.sh" "$bin" "$1") || exit
+    mkdir "$shared/$1" && cp "$archive" "$shared/$1.tar.gz" &&
+        tar -xzf "$archive" --strip-components 1 -C "$shared/$1" || fail "unpack $archive"
 }
-for label in first next; do
-    archive=$(sh "$top/tests/lib/archive.sh" "$bin" $label) || exit
-    share_archive $label "$archive"
-done
-add_released_archive() {
-    (
-        flock 8 && cd "$release_bin" || exit 1
-        [ -e archive/packed ] ||
-            { ninja mr/local/raftfs-run && sh "$release_bin.source/cluster/archive/pack.sh" . archive && touch archive/packed; }
-    ) 8>"$release_bin.lock" >>setup.log 2>&1 || fail "pack the last release"
-    share_archive released "$release_bin"/archive/*.tar.gz
-}
+add_archive first
+add_archive next
 
 build_of() { sed -n 's/^build=//p' "$shared/$1/build-info"; }
 roll() (k=$1 && shift && on "$k" "${roll_ctl:-raftfsctl} upgrade roll --ssh $*" >roll.log 2>&1)

@@ -23,7 +23,7 @@ start_all() { # PATH
 }
 
 say "nodes of the last release, whose upgrade to it was never finished"
-mkdir older && pretend_older "$release_bin/raftfsd" older/raftfsd
+mkdir older && ln -s "$release_bin/mr/raftfs-task" older && pretend_older "$release_bin/raftfsd" older/raftfsd
 PATH=$released raftfsctl init "$T/cluster" --nodes 2 --groups 0 --port "$(free_port 2)" >init.log || fail "init"
 start_all "$T/older:$released"
 wait_for 60 level_is $((its_level - 1)) false && PATH=$released ctl upgrade hold >hold.log || fail "hold a lower level"

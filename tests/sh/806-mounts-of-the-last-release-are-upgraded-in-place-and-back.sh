@@ -137,7 +137,7 @@ reader=$!
 kill_at_end $reader
 exec 5>orders 6<answers
 node_kill 1
-nodes_start 1
+nodes_start 1 5>&- 6<&- # or the reader would never see the end of its orders
 expect_line 1
 restart_mounts "$release_bin" guest
 expect_line 2

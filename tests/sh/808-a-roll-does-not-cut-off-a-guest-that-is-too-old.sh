@@ -7,7 +7,7 @@
 need_own_network
 need_last_release
 . "$top/tests/lib/roll.sh"
-add_released_archive
+add_archive released
 start_cluster 4 released
 pretend_older "$shared/released/bin/raftfs" "$shared/older-raftfs"
 on 1 raftfsctl cert add laptop --subtree / --ssh=host4 --mount /mnt/kv >>setup.log 2>&1 || fail "add a guest"

@@ -9,7 +9,7 @@
 need_own_network
 need_last_release
 . "$top/tests/lib/roll.sh"
-add_released_archive
+add_archive released
 boot_machines 4
 
 old=$shared/old
