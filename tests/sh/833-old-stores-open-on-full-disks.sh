@@ -15,7 +15,7 @@ fi
 : "${RAFTFS_FS:=ext4}"
 thaw "$1"
 for i in 1 2 3; do
-    node_disk $i 500
+    node_disk $i 1500
     # The archives lack what a node has allocated ahead.
     for segment in "disk$i/n$i"/wal/*.seg; do fallocate -l "$(stat -c %s "$segment")" "$segment" || fail "fallocate"; done
     fallocate -l 32M "disk$i/n$i/ballast" && fallocate -l $(($(mib_available disk$i) - 2))M disk$i/other || fail "fallocate"
@@ -37,10 +37,10 @@ cluster_mount mnt && wait_for 60 mkdir mnt/room || fail "no directory can be mad
 [ ! -e mnt/bulk ] || fail "the removed file is back"
 matches mnt/early early
 has_late_files mnt
-# Without room, a task may have used up its tries.
-ends_well() { ! grep -q '^state *failed' "$1/status" || echo resume >"$1/ctl"; grep -q '^state *done' "$1/status"; }
+# The removal has lent the coordinator some room, so a task may have used up its tries meanwhile.
 for job in mnt/jobs/running mnt/jobs/running-csv; do
-    [ ! -d $job ] || wait_for 120 ends_well $job || fail "$job: $(cat $job/status mnt/jobs/last-error)"
+    [ -d $job ] && timeout 300 grep -q ^failed $job/wait || continue
+    grep -Eq 'nearly full|no space' $job/error && cp $job.job . && cp "${job##*/}.job" mnt/jobs/ || fail "$(cat $job/error)"
 done
 jobs_end_right mnt
 replicas_agree

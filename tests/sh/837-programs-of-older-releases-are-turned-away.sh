@@ -31,4 +31,7 @@ await_migration
 same "$(ctl get 9:key)" value "the key"
 mkdir mnt && mounts="$mounts $T/mnt"
 PATH=$released
-for kind in $kinds; do expect_fail timeout 60 raftfs -o "conf=$T/cluster/$kind.conf" mnt -- 'upgrade raftfs'; done
+remedy='upgrade raftfs'
+[ "$its_level" -gt 1 ] || remedy='cannot reach' # the first release cannot show a refusal, so only the nodes log it
+for kind in $kinds; do expect_fail timeout 60 raftfs -o "conf=$T/cluster/$kind.conf" mnt -- "$remedy"; done
+grep -q 'too-old .*upgrade raftfs' n?.log || fail "no node logs the refusal"
