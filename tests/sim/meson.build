@@ -5,7 +5,7 @@ endif
 # The simulated machine, for sim itself and for the scripts of tests/course.
 sim_dep = declare_dependency(
   link_with: static_library('simulator',
-    'archive.c', 'bandwidth.c', 'bulk.c', 'cuts.c', 'disk_time.c', 'net_path.c', 'uneven.c',
+    'archive.c', 'bandwidth.c', 'bulk.c', 'cuts.c', 'disk_time.c', 'net_hello.c', 'net_path.c', 'uneven.c',
     'caller.c', 'check_mounts.c', 'mount.c', 'mount_history.c', 'mount_log.c', 'mount_thread.c', 'mounts.c',
     'check_snapshots.c', 'snapshot_blocks.c', 'snapshot_reader.c', 'snapshots.c',
     '../../fs/writeback/batch.c', '../../fs/writeback/evaluate.c', # pure: the rest of fs/ is not needed

@@ -9,7 +9,6 @@
  *
  * A detour is two connections. The third node decides with its real code; its two ends then pass frames on.
  */
-#include "cluster/base/level.h"
 #include "cluster/base/net/tcp_stall.h"
 #include "cluster/node/impl.h"
 #include "tests/sim/cuts.h"
@@ -491,20 +490,6 @@ struct net_conn *net_user_dial_via(struct sim *s, struct net_user *u, unsigned n
     return &c->conn;
 }
 
-void net_user_hello(struct net_conn *nc, enum hello_purpose purpose)
-{
-    const struct levels levels = {LEVEL_OLDEST, LEVEL_NEWEST, 0};
-    char text[LEVELS_TEXT_MAX];
-    struct msg_hello hello = {.protocol = HELLO_PROTOCOL,
-                              .cluster = SIM_CLUSTER,
-                              .purpose = (uint8_t)purpose,
-                              .software = levels_say(&levels, text)};
-    struct enc e = {0};
-    FRAME(&e, hello, 0, &hello);
-    nc->net->ops->send(nc, enc_view(&e));
-    enc_finish(&e);
-}
-
 void net_post_frame(struct sim_conn *to, struct bytes frame, bool loose, uint64_t delay)
 {
     struct arrival *a = EVENT_NEW(struct arrival, arrival_run);
@@ -530,22 +515,6 @@ static bool costs_connection(struct sim *s, const struct sim_conn *c, struct byt
            (frame_type(frame) == MSG_snap_delta && rng_chance(r, p->snap_break));
 }
 
-static void post_hello(struct sim_conn *c, struct bytes frame)
-{
-    struct sim *s = c->sim;
-    const char *software = s->software && c->node && c->end > 0 ? s->software(c->node, c->end) : NULL;
-    CLEANUP(arena_finish) struct arena a = {0};
-    CLEANUP(enc_finish) struct enc e = {0};
-    struct msg_hello hello;
-    if (software &&
-        dec_hello(bytes_of(frame.p + FRAME_HEAD, frame.n - FRAME_HEAD), &a, &hello) == 0) {
-        hello.software = bytes_str(software);
-        FRAME(&e, hello, 0, &hello);
-        frame = enc_view(&e);
-    }
-    net_post_frame(c->other, frame, false, net_delay(s));
-}
-
 static int op_send(struct net_conn *nc, struct bytes frame)
 {
     struct sim_conn *c = conn_of(nc);
@@ -569,7 +538,7 @@ static int op_send(struct net_conn *nc, struct bytes frame)
     if (frame_type(frame) == MSG_raft_batch)
         net_send_raft(s, c->other, frame);
     else if (frame_type(frame) == MSG_hello)
-        post_hello(c, frame);
+        net_send_hello(c, frame);
     else if (frame_type(frame) == MSG_snapshot_mark)
         net_post_frame(c->other, frame, false, net_delay(s) + snapshots_delay_mark(s));
     else

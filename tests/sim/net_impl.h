@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* net_impl.h - one end of a simulated connection; for net.c, net_path.c and net_raft.c. */
+/* net_impl.h - one end of a simulated connection; for net.c and net_*.c. */
 #pragma once
 
 #include "tests/sim/bandwidth.h"
@@ -37,6 +37,7 @@ uint64_t net_delay(struct sim *s); /* draws that of one frame */
 /* Sends a copy from the other end. A loose frame keeps no order once it has left. */
 void net_post_frame(struct sim_conn *to, struct bytes frame, bool loose, uint64_t delay);
 void net_send_raft(struct sim *s, struct sim_conn *to, struct bytes frame); /* a RAFT_BATCH */
+void net_send_hello(struct sim_conn *c, struct bytes frame); /* from c, with sim.software */
 
 uint64_t net_distance(const struct sim_conn *c); /* the further delay between its two ends */
 void net_measure_path(struct sim_conn *c);       /* before it sends */

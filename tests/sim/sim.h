@@ -339,14 +339,12 @@ struct sim {
     /* A script's: bit i: the group has a replica on node i; 0: on all nodes, as group 0. */
     unsigned homes[SIM_GROUPS];
 
-    /* A script's: after each batch of a node's state store. */
+    /* A script's hooks. After each batch of a node's state store: */
     void (*on_batch)(struct sim_node *sn, uint64_t index, const struct store_write *w, size_t n);
-    /* A script's: a node sends this message; whether the network loses it. */
-    void (*on_message)(struct sim_node *sn, unsigned to, const struct raft_wire *m);
-    bool (*loses)(struct sim *s, const struct raft_wire *m);
-    void (*on_log)(struct sim_node *sn, const char *text); /* a script's */
-    /* A script's: what the node's hello to another one says of its program; NULL: the truth. */
-    const char *(*software)(const struct sim_node *sn, unsigned to);
+    void (*on_message)(struct sim_node *sn, unsigned to, const struct raft_wire *m); /* is sent */
+    bool (*loses)(struct sim *s, const struct raft_wire *m); /* does the network lose it? */
+    void (*on_log)(struct sim_node *sn, const char *text);
+    const char *(*software)(const struct sim_node *sn, unsigned to); /* of a hello; NULL: as it is */
     void *user;
 };
 
