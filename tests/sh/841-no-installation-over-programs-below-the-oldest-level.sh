@@ -32,7 +32,8 @@ say "the preinst does not keep dpkg from undoing an upgrade"
 /run/work/preinst abort-upgrade 0.2 || fail "it refuses"
 
 say "that node does not count on another machine, which sees its process like that of a container"
-ssh n2 "grep -q raftfsd /proc/$stuck/comm && $new/install --check --replace && /run/work/preinst install" || fail "it counts"
+ssh n2 "grep -q raftfsd /proc/$stuck/comm && $new/install --check --replace && /run/work/preinst install" 2>other.log &&
+    [ ! -s other.log ] || fail "it counts"
 
 say "without an installed raftfsctl, that of the archive asks"
 rm /usr/local/sbin/raftfsctl
