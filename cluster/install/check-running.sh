@@ -21,6 +21,9 @@ bounded() { setsid -w timeout -s KILL $LIMIT_S sh -c '"$@" 2>&1 | head -c 100000
 # A container has programs of its own, which this installation does not replace.
 is_of_this_system() { [ "$(bounded sh -c '[ "$1/root/usr" -ef /usr ] && echo yes' sh "$process")" = yes ]; }
 
+# Nor does it replace a user's own copy, which must not keep root from upgrading.
+is_a_users_copy() { [ "$uid" != 0 ] && [ "$(bounded stat -L -c %u "$process/exe")" = "$uid" ]; }
+
 # Prints "OLDEST-NEWEST", "early" or nothing. The file is read, never run, and /proc has it also after it was replaced.
 levels_of_program() {
     bounded grep -aoE -e ', feature levels [0-9]+-[0-9]+\)' -e "$EARLY_TEXT" "$process/exe" |
@@ -45,7 +48,8 @@ mount_conf() {
 # Runs the installed raftfsctl in the network of the process, and as its user, who has chosen the configuration.
 ask_cluster() { # CONF
     set -- "$(command -v raftfsctl)" -c "$1" --timeout 5 status
-    uid=$(status_of Uid | cut -f 1) gid=$(status_of Gid | cut -f 1)
+    gid=$(status_of Gid | cut -f 1)
+    [ "$uid" = "$(status_of Uid | cut -f 1)" ] || return # it has become another process meanwhile
     [ "$uid" = "$(id -u)" ] || set -- setpriv --no-new-privs --reset-env --reuid "$uid" --regid "$gid" \
         --groups "$(echo "$gid $(status_of Groups)" | sed 's/ *$//; s/ /,/g')" "$@"
     [ "$process/ns/net" -ef /proc/self/ns/net ] || set -- nsenter --net="$process/ns/net" "$@"
@@ -73,7 +77,8 @@ report() { # VERDICT TEXT
 }
 
 examine() {
-    is_of_this_system || return
+    uid=$(status_of Uid | cut -f 1)
+    is_of_this_system && ! is_a_users_copy || return
     levels=$(levels_of_program) arguments=$(lines_of cmdline)
     case $name:$levels in
     *:) ;;

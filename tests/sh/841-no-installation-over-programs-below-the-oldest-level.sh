@@ -53,6 +53,13 @@ same "$(sort -u /home/ann/askers)" ann "who has asked"
 stop $!
 install_release "$last"
 
+say "a user's own copy does not count"
+as_ann cp /usr/local/sbin/raftfsd /usr/local/sbin/raftfs-task /home/ann || fail "cp"
+setpriv --reuid ann --regid ann --clear-groups /home/ann/raftfsd -c /home/ann/stuck/n1.conf 2>copy.log &
+wait_for 60 has_level /home/ann/stuck/admin.conf 1 || fail "the node does not answer"
+$new/install --check --replace 2>check.log && [ ! -s check.log ] || fail "it counts: $(cat check.log)"
+stop $!
+
 say "an earlier program is refused, also when it hangs and its file is gone"
 mkdir earlier && cp /usr/local/sbin/raftfs-task earlier && raftfsctl init earlier/cluster --nodes 1 --port 7201 >/dev/null &&
     LC_ALL=C sed "s/\(, feature levels [0-9]*-\)$level)/\1$(printf %0${#level}d $((level - 1))))/" /usr/local/sbin/raftfsd |
