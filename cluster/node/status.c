@@ -160,8 +160,7 @@ static const char *status_note(struct node *n, const struct group *g, const stru
     const char *floor = level_floor_note(n);
     if (floor)
         return floor;
-    /* An older node refuses with the same error as a newer one. */
-    if (n->too_old && s->leader == RAFT_NONE && !too_old_has_node(n))
+    if (s->leader == RAFT_NONE && level_is_too_old(n))
         return "too old for this cluster's feature level: upgrade raftfs on this machine";
     const char *refill = refill_note(n);
     if (refill)

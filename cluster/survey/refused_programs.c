@@ -31,7 +31,7 @@ void refused_programs_ask(struct client *c, const struct status_node *nodes, uns
     g_autoptr(GArray) all = g_array_new(FALSE, FALSE, sizeof(struct refused_program));
     *ret = (struct refused_programs){0};
     for (unsigned i = 0; i < n; i++) {
-        struct msg_refused_list_reply reply;
+        struct msg_refused_list_reply reply = {0};
         if (!nodes[i].reply || status_counter(nodes[i].reply, "refused_programs", 0) == 0 ||
             CLIENT_QUERY(c, nodes[i].node, timeout_ms, refused_list, &(struct msg_refused_list){0},
                          refused_list_reply, &ret->arena, &reply, NULL) < 0)
@@ -53,12 +53,12 @@ void refused_programs_finish(struct refused_programs *p)
 static const char *remedy(const struct refused_program *p, unsigned cluster_level)
 {
     if (cluster_level < LEVEL_OLDEST) /* the upgrade may be a mistake, and can still be undone */
-        return "go back to that version, or back up and stop it; see raftfs-upgrade(7)";
+        return "stop it, or go back to that version; see raftfs-upgrade(7)";
     if (p->node != 0)
         return "install the new version there, and restart the node";
     if (p->level >= LEVEL_OLDEST)
         return "install the new version there, and run `raftfs --restart` for its mounts";
-    return "unmount there, install the new version, and mount again; see raftfs-upgrade(7)";
+    return "unmount there if it is a mount, and install the new version; see raftfs-upgrade(7)";
 }
 
 void health_refused_programs(const struct health_view *v, GArray *ret)

@@ -11,7 +11,7 @@ if [ $# = 0 ]; then
     exit
 fi
 
-waits() { ctl --timeout 2 status 2>&1 | grep -q 'stop all older nodes and mounts'; }
+waits() { ctl --timeout 2 status 2>&1 | grep -q 'stop all older nodes'; }
 need_release "$1"
 start_old_cluster "$1"
 cluster_mount "$T/mnt" && echo before >mnt/file && sync mnt/file || fail "write"

@@ -67,10 +67,6 @@ static int check_level(struct roll *r, unsigned level)
     const struct archive *a = any_archive(r);
     if (level == 0)
         return errmsg_set(&r->msg, -ERR_UNREACHABLE, "no node answers; see raftfsctl health");
-    if (level < LEVEL_OLDEST) /* its nodes answer, so they are past the point of a roll */
-        return errmsg_set(&r->msg, -ERR_FORMAT,
-                          "the cluster still waits at feature level %u: see raftfsctl health",
-                          level);
     if (level < a->oldest)
         return errmsg_set(&r->msg, -ERR_FORMAT,
                           "the cluster is at feature level %u, and %s needs at least %u: first "
@@ -115,6 +111,8 @@ static int reach_cluster(struct roll *r)
     char *others = strstr(why.text, "; node ");
     if (err != -ERR_UNREACHABLE && others)
         *others = '\0'; /* all nodes say the same */
+    if (strstr(why.text, FLOOR_NOTE))
+        return errmsg_set(&r->msg, err, "%s", why.text);
     if (err != -ERR_FORMAT)
         return errmsg_set(&r->msg, err, "%s finds no leader: %s (raftfsctl status shows more)",
                           r->ctl->conf, why.text[0] ? why.text : err_text(err));

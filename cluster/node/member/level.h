@@ -24,6 +24,10 @@
  * one if the other side is ahead. -ERR_UNREACHABLE: the other is too old, but this node is below the floor, so it
  * should try again. -ERR_INVALID. */
 NODISCARD int level_greet(struct conn *c, const struct msg_hello *hello, struct errmsg *msg);
+/* A member has refused this node for its version. */
+void level_was_refused(struct node *n);
+/* Has that happened lately, and is it this program that must be upgraded? */
+bool level_is_too_old(struct node *n);
 /* The level for hellos and the status. Below the floor it is the stored one, unlike node_level: a client of the last
  * release would use a higher one with the older nodes, too. */
 unsigned level_reported(const struct node *n);

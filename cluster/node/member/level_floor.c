@@ -125,7 +125,7 @@ const char *level_floor_note(struct node *n)
                           : arena_printf(&n->scratch, "an older program that calls n%u", member);
     return arena_printf(&n->scratch,
                         FLOOR_NOTE
-                        "for %s: stop all older nodes and mounts, or go back to their version; see "
-                        "raftfs-upgrade(7)",
+                        "for %s: stop all older nodes, mounts and runs of raftfsctl, or go back to "
+                        "their version; see raftfs-upgrade(7)",
                         who);
 }

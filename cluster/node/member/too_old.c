@@ -42,6 +42,12 @@ static bool forget(GArray *all, const struct conn *c, uint32_t node)
     return false;
 }
 
+/* A client may say that it is a node. */
+static uint32_t node_of(const struct conn *c, const struct msg_hello *hello)
+{
+    return c->role == ROLE_NODE || c->role == ROLE_NONE ? hello->node : 0;
+}
+
 void too_old_add(const struct conn *c, const struct msg_hello *hello, const char *why)
 {
     if (c->role == ROLE_NODE && hello->node == 0) /* a service of a node, which is listed itself */
@@ -49,11 +55,10 @@ void too_old_add(const struct conn *c, const struct msg_hello *hello, const char
     struct node *n = c->node;
     GArray *all = live_list(n);
     struct levels levels = {0};
-    const bool is_node = c->role == ROLE_NODE || c->role == ROLE_NONE;
     struct refused r = {
         .key = c->key,
         .machine = c->machine,
-        .node = is_node ? hello->node : 0,
+        .node = node_of(c, hello),
         .role = c->role,
         .read_only = c->read_only,
         .level = levels_hear(hello->software, &levels) == 0 ? levels.newest : 0,
@@ -70,9 +75,12 @@ void too_old_add(const struct conn *c, const struct msg_hello *hello, const char
     g_array_append_val(all, r);
 }
 
-void too_old_forget_guest(const struct conn *c)
+/* Several ordinary mounts and raftfsctl share a certificate, so a newer one says nothing of the others. */
+void too_old_forget(const struct conn *c, const struct msg_hello *hello)
 {
-    (void)forget(live_list(c->node), c, 0);
+    const uint32_t node = node_of(c, hello);
+    if (node != 0 || c->role == ROLE_GUEST)
+        (void)forget(live_list(c->node), c, node);
 }
 
 void too_old_finish(struct node *n)

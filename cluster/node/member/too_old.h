@@ -11,8 +11,8 @@
 
 /* `why` is what it was told. */
 void too_old_add(const struct conn *c, const struct msg_hello *hello, const char *why);
-/* A guest was accepted: one that was refused on that machine with that certificate has been upgraded. */
-void too_old_forget_guest(const struct conn *c);
+/* A program was accepted. A node or guest that was refused on that machine with that certificate has been upgraded. */
+void too_old_forget(const struct conn *c, const struct msg_hello *hello);
 void too_old_finish(struct node *n);
 
 unsigned too_old_count(struct node *n);

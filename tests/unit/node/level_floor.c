@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A cluster below LEVEL_OLDEST: whom it waits for, what it does meanwhile, and what older programs are told. */
 #include "cluster/base/level.h"
+#include "cluster/node/member/level.h"
 #include "cluster/node/member/level_floor.h"
 #include "tests/unit/node/operator.h"
 
@@ -219,6 +220,32 @@ TEST(a_refused_guest_is_listed_with_its_version)
     T_OK(dec_refused_list_reply(f.body, &c->arena, &reply));
     assert_int_equal(reply.n_all, 1);
     assert_string_equal(as_text(c, reply.all[0].version), "0.6.0");
+    cluster_destroy(c);
+}
+
+TEST(a_refused_node_is_forgotten_when_it_returns_upgraded)
+{
+    struct cluster *c = cluster_create(&(struct cluster_options){.n = 3});
+    EVENTUALLY(c, node_level(c->nodes[0].node) == LEVEL_NEWEST);
+    c->options.level_max = LEVEL_OLDEST;
+    const unsigned id = cluster_join(c);
+    DONE(add(c, id));
+    EVENTUALLY(c, cluster_counter(c, 1, "refused_programs") == 1);
+    c->options.level_max = 0;
+    cluster_kill(c, id);
+    cluster_start(c, id);
+    EVENTUALLY(c, cluster_counter(c, 1, "refused_programs") == 0);
+    cluster_destroy(c);
+}
+
+TEST(a_node_that_was_once_refused_does_not_blame_its_version_for_a_later_outage)
+{
+    struct cluster *c = serving(3);
+    level_was_refused(c->nodes[0].node);
+    cluster_kill(c, 2);
+    cluster_kill(c, 3);
+    cluster_run(c, 2 * LISTEN_TICKS);
+    T_CONTAINS(note_of(c, 1), "no quorum");
     cluster_destroy(c);
 }
 

@@ -177,7 +177,7 @@ TEST(below_the_floor_nobody_is_told_to_upgrade_another_node)
     struct refused_program p = program(ROLE_NODE, 0);
     p.node = 4;
     g_autofree char *text = notice_at(TOO_OLD, p);
-    T_CONTAINS(text, "go back to that version, or back up");
+    T_CONTAINS(text, "stop it, or go back to that version");
 }
 
 TEST(only_a_mount_of_the_last_release_is_told_to_restart_in_place)
