@@ -24,8 +24,7 @@ done
 for i in 1 2 3; do node_start $i; done
 await_migration
 cluster_mount mnt || fail "mount"
-# In the store of 1709617a a part of /late is in a shard that moves, and such a move waits for room.
-if [ "$release" = 1709617a ]; then has_early_files mnt; else has_all_data mnt; fi
+has_all_data mnt
 rm mnt/bulk || fail "rm"
 
 say "the nodes start once more, and then get room"

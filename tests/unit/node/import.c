@@ -377,6 +377,22 @@ TEST(all_nodes_may_die_at_any_step)
     }
 }
 
+/* Nobody serves a frozen shard, so its move must end even without room. */
+TEST(a_shard_can_be_read_after_all_nodes_have_died_at_any_step_and_found_their_disks_full)
+{
+    for (unsigned rounds = 0; rounds <= ROUNDS; rounds += 2) {
+        struct cluster *c = moving(rounds);
+        for (unsigned id = 1; id <= 3; id++)
+            cluster_fill_disk(c, id, true);
+        cluster_restart(c);
+        cluster_run(c, 300);
+        is_filled(c, 3, ROWS, 60000);
+        for (unsigned id = 1; id <= 3; id++)
+            cluster_fill_disk(c, id, false);
+        ends_well(c);
+    }
+}
+
 /* --- while it is used ------------------------------------------------------------------------- */
 
 TEST(what_is_written_while_a_shard_is_copied_arrives_too)
@@ -447,19 +463,4 @@ TEST(the_log_has_a_line_for_all_shards_that_a_group_took)
     cluster_destroy(c);
 }
 
-T_MAIN(T(the_first_group_that_joins_takes_every_shard_from_group_0),
-       T(a_shard_of_many_pieces_arrives_whole),
-       T(groups_that_join_and_leave_share_the_shards_evenly),
-       T(while_a_shard_comes_it_turns_out_how_large_it_is), T(a_shard_goes_there_and_back_again),
-       T(a_move_takes_few_pieces_and_syncs), T(a_lost_piece_leaves_no_gap),
-       T(a_pull_is_not_repeated_while_its_piece_may_be_queued),
-       T(a_pull_is_repeated_on_a_quiet_link),
-       T(other_nodes_know_for_how_long_a_node_has_readers),
-       T(large_shards_come_one_after_another),
-       T(a_shard_is_served_until_next_to_nothing_is_left_to_copy),
-       T(what_was_given_away_is_deleted_a_part_each_tick),
-       T(no_shard_comes_to_where_the_disk_is_nearly_full),
-       T(the_new_owners_leader_may_die_at_any_step), T(the_old_owners_leader_may_die_at_any_step),
-       T(all_nodes_may_die_at_any_step), T(what_is_written_while_a_shard_is_copied_arrives_too),
-       T(a_client_that_waits_for_a_key_of_a_shard_that_leaves_is_told_so),
-       T(the_log_has_a_line_for_all_shards_that_a_group_took))
+T_MAIN()
