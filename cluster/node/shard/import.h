@@ -24,7 +24,8 @@
  *
  * import_copy.h does the copying. Both that and the deleting leave clients their time (replica/pace.h).
  *
- * What comes must leave the log its room (space.h), so on a disk that is nearly full it waits.
+ * What comes must leave the log its room (space.h), so on a disk that is nearly full it waits, unless the
+ * shard is frozen.
  *
  * A move that cannot go on tries again, for ever: group 0's configuration demands it, and no shard
  * is lost on the way. If an operator takes the move back (export.h), what was staged here is

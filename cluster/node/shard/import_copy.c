@@ -16,6 +16,7 @@
 #define WINDOW_PIECES_LEAST      4    /* before pieces grow */
 #define WINDOW_PIECES_MOST       15   /* half of UNCOMMITTED_BYTES_MAX: the rest is for clients */
 #define FOLLOWER_MS              1000 /* for which a piece waits for a slow follower */
+#define PROBE_MS                 5000
 
 struct piece {
     struct import_copy *copy;
@@ -23,6 +24,7 @@ struct piece {
     uint64_t ask;       /* the pull, then the STAGE; 0: it is applied */
     raft_index index;   /* of the STAGE */
     uint64_t logged_at; /* tick */
+    bool is_probe; /* there is no room, so it is staged only if the shard turns out to be frozen */
 };
 
 static const struct kv_shard *shard_here(const struct import_copy *c)
@@ -179,6 +181,10 @@ static int take_piece(struct piece *p, unsigned type, struct bytes body)
     c->as_of = got.as_of;
     if (import_copy_has_all(c)) /* so the shard was frozen before this piece was read */
         return 0;
+    if (p->is_probe && !got.frozen) {
+        drop_pulls(c);
+        return 1;
+    }
     err = stage(p, &got);
     if (err < 0)
         return err;
@@ -223,6 +229,9 @@ static void pull(struct import_copy *c, uint64_t bytes)
     enc_shard_stream(&e, &m);
     struct piece *p = g_new(struct piece, 1);
     *p = (struct piece){.copy = c, .step = pace_step_begin(n, &c->window, bytes)};
+    p->is_probe = !c->is_frozen && space_refuses(n);
+    if (p->is_probe)
+        c->probe_at = n->now + TICKS(PROBE_MS);
     p->ask = ask_pull(n, m.gid, MSG_shard_stream, enc_view(&e), PULL_MS, on_pulled, p);
     g_queue_push_tail(&c->pulls, p);
     c->in_flight += bytes;
@@ -244,8 +253,8 @@ static bool admit(struct import_copy *c, uint64_t bytes)
         return false;
     if (c->is_frozen)
         return true;
-    if (space_refuses(n))
-        return false;
+    if (space_refuses(n)) /* only a piece tells whether an earlier leader has frozen the shard */
+        return !c->is_streaming && n->now >= c->probe_at;
     if (!c->is_amid)
         return true;
     if (!c->catches_up && repair_throttle_sees_progress(c->group)) { /* the repair comes first */

@@ -40,6 +40,7 @@ struct import_copy {
     GQueue pulls, staged;       /* struct piece, oldest first */
     struct delay_window window; /* bytes */
     uint64_t in_flight;
+    uint64_t probe_at; /* tick of the next pull without room */
 };
 
 void import_copy_init(struct import_copy *c); /* after the owner has set its fields */
