@@ -221,18 +221,114 @@ TEST(an_incremental_job_maps_all_its_input_once_more)
     end();
 }
 
-TEST(an_incremental_job_keeps_the_order_of_its_columns)
+#define CUT    "map: cut -d, -f1\n"
+#define QUOTED "\"k\", \"id\", \"price\"\n"
+
+static void begin_with_table(const char *text, const char *keys)
 {
     begin();
     rig_mkdir(&b.g, "/t");
-    rig_put(&b.g, "/t/second", "id,price\n1,10\n");
-    T_OK(rig_submit(&b.g, "x", "input: /t\n" TABLE "header: yes\nmap: cut -d, -f1\n" KEEP));
+    rig_put(&b.g, "/t/second", text);
+    T_OK(rig_submit(&b.g, "x",
+                    arena_printf(&arena, "input: /t\n" TABLE "header: yes\n" KEEP "%s", keys)));
     await_result(0);
     make_legacy();
-    rig_put(&b.g, "/t/first", "price,id\n20,2\n");
+}
+
+/* As an earlier release has left them. NULL: it has stored none. */
+static void set_headings(const char *const *names)
+{
+    const struct bytes key = key_headings(&arena, st.shards, name(), load().rec.epoch, false);
+    struct enc e CLEANUP(enc_finish) = {0};
+    struct bytes value;
+    uint64_t version;
+    T_OK(state_get(&st, &arena, key, &value, &version));
+    T_OK(state_delete_version(&st, key, version));
+    if (!names)
+        return;
+    enc_u64(&e, 0);
+    enc_u32(&e, g_strv_length((char **)(uintptr_t)names));
+    for (; *names; names++)
+        enc_bytes(&e, bytes_str(*names));
+    enc_u64(&e, 0);
+    enc_u32(&e, 0);
+    T_OK(state_put(&st, key, enc_view(&e)));
+}
+
+static void begin_with_quoted_names(const char *keys)
+{
+    begin_with_table(QUOTED "a, 1, 10\n", keys);
+    set_headings((const char *[]){"k", "\"id\"", "\"price\"", NULL});
+}
+
+static void remove_second(void)
+{
+    T_OK(volume_unlink(b.g.v, batch_ino(&b, "/t"), "second", &b.g.who));
+}
+
+static void expect_update(const char *want)
+{
     rig_lead(&b.g, 1);
-    await_result(1);
-    assert_string_equal(rig_sorted(rig_output(&b.g, "x")), "1\n2\n");
+    T_EVENTUALLY(load().rec.error.n || rig_counter(&b.g, "x", "updates") == 1);
+    assert_string_equal(rig_cat(&b.g, "x", "error"), "");
+    assert_string_equal(rig_sorted(rig_output(&b.g, "x")), want);
+    end();
+}
+
+TEST(an_incremental_job_keeps_the_order_of_its_columns)
+{
+    begin_with_table("id,price\n1,10\n", CUT);
+    remove_second();
+    rig_put(&b.g, "/t/first", "price,id\n20,2\n");
+    expect_update("2\n");
+}
+
+TEST(without_headings_the_order_is_that_of_the_files_that_were_mapped)
+{
+    begin_with_table("id,price\n1,10\n", CUT);
+    set_headings(NULL);
+    rig_put(&b.g, "/t/first", "price,id\n20,2\n");
+    expect_update("1\n2\n");
+}
+
+TEST(without_headings_and_mapped_files_the_order_is_that_of_a_new_job)
+{
+    begin_with_table("id,price\n1,10\n", CUT);
+    set_headings(NULL);
+    remove_second();
+    rig_put(&b.g, "/t/first", "price,id\n20,2\n");
+    expect_update("20\n");
+}
+
+TEST(the_names_of_listed_columns_are_read_again)
+{
+    begin_with_quoted_names("map: @select 1 2\nout-header: yes\n");
+    expect_update("a,1\nk,id\n");
+}
+
+TEST(quoted_names_are_read_again_and_keep_the_order_of_a_file_that_is_gone)
+{
+    begin_with_quoted_names("reduce: @sort\nout-header: yes\n");
+    remove_second();
+    rig_put(&b.g, "/t/first", "\"k\", \"price\", \"id\"\nb, 20, 2\n");
+    expect_update("b,2,20\nk,id,price\n");
+}
+
+TEST(a_command_keeps_the_order_of_quoted_names_after_their_file_is_rewritten)
+{
+    begin_with_quoted_names("map: cut -d, -f2 | tr -d ' '\n");
+    rig_put(&b.g, "/t/second", "\"k\", \"price\", \"id\"\nb, 20, 2\n");
+    expect_update("2\n");
+}
+
+TEST(an_update_fails_if_the_former_order_does_not_fit_the_names)
+{
+    begin_with_quoted_names(CUT);
+    rig_put(&b.g, "/t/second", "k,id,cost\nb,2,20\n");
+    rig_lead(&b.g, 1);
+    T_EVENTUALLY(load().rec.error.n || rig_counter(&b.g, "x", "updates") == 1);
+    assert_non_null(strstr(rig_cat(&b.g, "x", "error"), "submit it again"));
+    assert_string_equal(rig_output(&b.g, "x"), "a\n");
     end();
 }
 
@@ -311,6 +407,18 @@ TEST(an_interrupted_restart_leaves_the_flag_unset_and_is_completed)
         expect_result("a\nb\n");
         assert_string_equal(batch_runs(&b), "a\nb\n");
         end();
+    }
+}
+
+TEST(an_interrupted_conversion_keeps_the_order_of_the_columns)
+{
+    bool interrupted = true;
+    for (unsigned n = 1; interrupted; n++) {
+        begin_with_quoted_names("reduce: @sort\n");
+        remove_second();
+        rig_put(&b.g, "/t/first", "\"k\", \"price\", \"id\"\nb, 20, 2\n");
+        interrupted = convert_until_write(n);
+        expect_update("b,2,20\n");
     }
 }
 
