@@ -302,6 +302,11 @@ static inline const struct selection *spec_side_selection(const struct spec *s, 
 }
 /* Is one of them `*`? */
 bool spec_selects_rest(const struct spec *s);
+/* Does the first file decide the order of the columns? */
+static inline bool spec_follows_first_file(const struct spec *s)
+{
+    return s->table.one_order || spec_selects_rest(s);
+}
 /* Do its tasks need the names of the columns of the first input files (mr/task/builtin/headings.h)? */
 bool spec_needs_headings(const struct spec *s);
 static inline bool spec_part_has_header(const struct spec *s, bool first_part)

@@ -5,6 +5,8 @@
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/jobs.sh"
 need_fuse
+need_release abe2c656
+previous=$released
 need_release 8a6a4542
 PATH=$released
 cluster_start 1
@@ -30,7 +32,7 @@ restart() { # PATH
     node_end 1
     PATH=$1
     node_start 1
-    ctl health --wait=60s >/dev/null
+    ctl health --wait=60s >/dev/null 2>&1 || fail "health"
     cluster_mount "$T/mnt" || fail "mount"
 }
 
@@ -43,10 +45,19 @@ printf 'input: /prices\nformat: csv\nheader: yes\nevery: 1h\nmap: cut -d, -f1\n'
 quoted_jobs ''
 printf 'price,id\n20,2\n' >mnt/prices/first
 
+restart "$previous"
+ctl upgrade hold >/dev/null 2>&1 || fail "hold"
 restart "$present"
-wait_for 100 gives ids '1 2' || fail "ids: $(result ids)"
+wait_for 60 gives ids '1 2' || fail "ids: $(result ids)"
 quoted_jobs new-
 for job in $quoted; do
-    wait_for 60 is_like_new "$job" || fail "$job: $(cat "mnt/jobs/$job/error"; result "$job")"
+    wait_for 60 is_like_new "$job" || fail "$job: $(cat "mnt/jobs/$job/error") $(result "$job")"
+done
+
+restart "$previous"
+printf '"name", "city", "n"\nann, bern, 4\n' >mnt/b && mv mnt/b mnt/people/b || fail "write"
+has_new_row() { result "$1" | grep -q bern && is_like_new "$1"; }
+for job in $quoted; do
+    wait_for 60 has_new_row "$job" || fail "$job after going back: $(cat "mnt/jobs/$job/error") $(result "$job")"
 done
 unmount "$T/mnt" || fail "unmount"

@@ -2,6 +2,7 @@
 #include "mr/service/coord/convert_tables.h"
 
 #include "mr/service/coord/incremental.h"
+#include "mr/service/former_headings.h"
 #include "mr/stage.h"
 #include "mr/work_dir.h"
 
@@ -72,9 +73,34 @@ static int discard_tasks(struct coord *c, struct coord_job *j)
     return rc == 0 && incremental_has_result(j) ? ask_for_update(c, j) : rc;
 }
 
+/* The tasks read the headings again. But an incremental job must keep the order of its columns, although its first
+ * file may be another one by now. So it keeps headings that are still right, and sets others aside. */
+static int discard_headings(struct coord *c, const struct coord_job *j, struct txn *t)
+{
+    const bool keeps_order = incremental_has_result(j) && spec_follows_first_file(j->spec);
+    const uint16_t shards = c->state.shards;
+    const struct bytes keys[] = {key_headings(&c->arena, shards, j->name, j->rec.epoch, false),
+                                 key_headings(&c->arena, shards, j->name, j->rec.epoch, true)};
+    struct bytes former = BYTES_NONE;
+    uint64_t version = 0;
+    for (size_t i = 0; keeps_order && !version && i < ARRAY_LEN(keys); i++) {
+        const int rc = state_get(&c->state, &c->arena, keys[i], &former, &version);
+        if (rc < 0)
+            return rc;
+        if (!version)
+            txn_absent(t, keys[i]);
+    }
+    if (version && !former_headings_are_quoted(former))
+        return 0;
+    if (version)
+        txn_put(t, key_former_headings(&c->arena, shards, j->name, j->rec.epoch), former);
+    for (size_t i = 0; i < ARRAY_LEN(keys); i++)
+        txn_delete(t, keys[i]);
+    return 0;
+}
+
 /* The headings go in the same transaction. A late attempt cannot store them again, because it compares
- * the head of the record, which has the flag. An incremental job keeps them: its first file may be another
- * one by now, and the order of the columns would change. */
+ * the head of the record, which has the flag. */
 static int mark_exact(struct coord *c, struct coord_job *j)
 {
     struct txn t CLEANUP(txn_finish) = {0};
@@ -84,11 +110,8 @@ static int mark_exact(struct coord *c, struct coord_job *j)
     enc_job_record(&record, &j->rec);
     txn_version(&t, key, j->version);
     txn_put(&t, key, enc_view(&record));
-    if (!incremental_has_result(j)) {
-        txn_delete(&t, key_headings(&c->arena, c->state.shards, j->name, j->rec.epoch, false));
-        txn_delete(&t, key_headings(&c->arena, c->state.shards, j->name, j->rec.epoch, true));
-    }
-    return txn_run(c->state.client, &t, c->state.patience_ms, c->state.cancel);
+    const int rc = discard_headings(c, j, &t);
+    return rc < 0 ? rc : txn_run(c->state.client, &t, c->state.patience_ms, c->state.cancel);
 }
 
 int convert_tables(struct coord *c, struct coord_job *j)

@@ -99,6 +99,7 @@ struct update {
     uint32_t partitions;       /* and of reduces */
     uint32_t *from;            /* each map's input in the plan, counted from 1; 0: none */
     bool takes_over;           /* Tasks that run again take over finished items (inherit.h). */
+    bool old_first;            /* All tasks run again, and the old ones come first. */
     bool retries;              /* Skipped items run again. */
 };
 
@@ -164,6 +165,26 @@ static int load_tasks(struct update *u)
     return 0;
 }
 
+/* The files of the first tasks will decide the order of the columns (worker/headings.c). After convert_tables no
+ * task is finished and there may be no headings, but the files of the last result must still come before new ones.
+ * The plan sees to that, so that it also holds with workers of 0.7.0. */
+static int check_old_first(struct update *u)
+{
+    struct coord *c = u->c;
+    const struct coord_job *j = u->j;
+    if (!incremental_has_result(j) || !spec_follows_first_file(j->spec))
+        return 0;
+    for (size_t t = 0; t < u->n_maps; t++)
+        if (u->maps[t].rec.winner)
+            return 0;
+    const struct bytes key = key_headings(&c->arena, c->state.shards, j->name, j->rec.epoch, false);
+    struct bytes headings;
+    uint64_t version;
+    const int rc = state_get(&c->state, &c->arena, key, &headings, &version);
+    u->old_first = rc == 0 && !version;
+    return rc;
+}
+
 /* Attempt numbers continue across a restart, so that a late attempt is rejected and file names
  * stay unique. */
 static struct task_record restarted(const struct task_record *t)
@@ -214,7 +235,7 @@ static int plan_update(struct update *u, const struct volume_caller *who, const 
                        .ctx = &source};
     for (size_t t = 0; t < u->n_maps; t++) {
         struct split_record *splits = NULL;
-        const struct bytes input = u->takes_over ? u->splits[t].value : u->old[t];
+        const struct bytes input = u->takes_over || u->old_first ? u->splits[t].value : u->old[t];
         int rc = input.n ? dec_splits(input, &u->c->arena, &splits, &old[t].n) : 0;
         if (rc < 0)
             return rc;
@@ -224,6 +245,8 @@ static int plan_update(struct update *u, const struct volume_caller *who, const 
         r.complete &= u->old[t].n > 0;
     }
     replan(&r, fresh, &u->p);
+    for (guint i = 0; u->old_first && i < u->p.tasks->len; i++)
+        g_array_index(u->p.tasks, struct plan_task, i).retained = 0;
     return 0;
 }
 
@@ -447,6 +470,8 @@ static int prepare(struct update *u, struct incremental *k, const struct volume_
     u->takes_over = spec_is_resumable(j->spec);
     u->retries = j->spec->each && (j->rec.resumed || j->rec.error.n);
     int rc = load_tasks(u);
+    if (rc == 0)
+        rc = check_old_first(u);
     if (rc < 0)
         return rc;
     u->partitions = count_reduces(u, fresh->bytes);

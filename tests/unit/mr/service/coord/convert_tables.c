@@ -414,11 +414,11 @@ TEST(an_interrupted_conversion_keeps_the_order_of_the_columns)
 {
     bool interrupted = true;
     for (unsigned n = 1; interrupted; n++) {
-        begin_with_quoted_names("reduce: @sort\n");
+        begin_with_quoted_names("reduce: @sort\nout-header: yes\n");
         remove_second();
         rig_put(&b.g, "/t/first", "\"k\", \"price\", \"id\"\nb, 20, 2\n");
         interrupted = convert_until_write(n);
-        expect_update("b,2,20\n");
+        expect_update("b,2,20\nk,id,price\n");
     }
 }
 
