@@ -5,6 +5,7 @@
 #include "cluster/base/clock.h"
 #include "cluster/base/net/tls.h"
 #include "cluster/ctl/ctl_survey.h"
+#include "cluster/ctl/refused_guests.h"
 #include "cluster/ctl/roll/claim.h"
 #include "cluster/survey/session_list.h"
 #include "cluster/survey/health/unready.h"
@@ -240,6 +241,21 @@ static int await_guests(const struct drain *d, uint64_t until_ns)
     }
 }
 
+/* The node is probably drained for its upgrade, which would end the service of guests that the others refuse. */
+static int check_old_guests(const struct drain *d)
+{
+    const struct levels ours = {.oldest = LEVEL_OLDEST, .newest = LEVEL_NEWEST};
+    g_autoptr(GString) lines = g_string_new(NULL);
+    if (refused_guests_stranded(d->ctl, d->client, d->node, &ours, lines) == 0)
+        return CTL_OK;
+    printf("The upgraded nodes turn these guest mounts away, and only n%u still serves them:\n%s",
+           d->node, lines->str);
+    (void)fflush(stdout);
+    return ctl_error("node drain n%u: it is drained, but must not be stopped: upgrade or unmount "
+                     "the guests above, as in raftfs-upgrade(7), or give --force",
+                     d->node);
+}
+
 int drain_node(const struct ctl *ctl, struct client *c, uint32_t node, bool force)
 {
     g_autoptr(GArray) trends = unready_trends_new();
@@ -259,6 +275,8 @@ int drain_node(const struct ctl *ctl, struct client *c, uint32_t node, bool forc
         return status;
     uint64_t until_ns = MIN(d.deadline_ns, clock_mono_ns() + GUESTS_LEAVE_NS);
     int guests = d.silent.text[0] ? 0 : await_guests(&d, until_ns);
+    if (guests > 0 && !force && check_old_guests(&d) != CTL_OK)
+        return CTL_FAILED;
     if (d.silent.text[0])
         printf("n%u is drained. It does not answer: %s.\n", node, d.silent.text);
     else if (d.outlook != OUTLOOK_SAFE)

@@ -12,7 +12,7 @@
 
 #include "cluster/ctl/ctl.h"
 
-/* force: does not wait for other replicas. Prints progress and errors; returns the exit status. */
+/* force: waits for no other replica, nor fails for guests that are too old. Prints progress and errors; returns the exit status. */
 int drain_node(const struct ctl *ctl, struct client *c, uint32_t node, bool force);
 /* Is asked again and again about guests that have had the time to leave. Returns how many mounts the node may be stopped
  * with, or an error that ends the drain. */

@@ -8,12 +8,12 @@
 #include "cluster/ctl/commands.h"
 #include "cluster/ctl/ctl_survey.h"
 #include "cluster/ctl/drain.h"
+#include "cluster/ctl/refused_guests.h"
 #include "cluster/ctl/roll/claim.h"
 #include "cluster/ctl/roll/clients.h"
 #include "cluster/ctl/roll/guest_locks.h"
 #include "cluster/ctl/roll/node_unit.h"
 #include "cluster/ctl/roll/readiness.h"
-#include "cluster/ctl/roll/refused_guests.h"
 
 #define TIMEOUT_S 300
 #define LOCKS_S   5 /* before any change, it waits only so long for the locks of guests */
@@ -188,8 +188,8 @@ static int judge_staying_guests(void *ctx, struct errmsg *msg)
 {
     const struct roll *r = ctx;
     g_autoptr(GString) lines = g_string_new(NULL);
-    const unsigned n =
-        refused_guests_stranded(r->ctl, r->client, r->claim.node, any_archive(r), lines);
+    const struct levels build = {.oldest = any_archive(r)->oldest, .newest = any_archive(r)->level};
+    const unsigned n = refused_guests_stranded(r->ctl, r->client, r->claim.node, &build, lines);
     if (n == 0)
         return 0;
     printf("The upgraded nodes turn these guest mounts away, and only n%u still serves them:\n%s",
