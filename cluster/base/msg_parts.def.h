@@ -178,7 +178,7 @@ enum { ROW_THERE = 0, ROW_GONE = 1, ROW_DAMAGED = 2 };
 #define MOUNT_STATE_FIELDS(F, L)                                                                   \
     F(U64, mount) F(U64, since) F(BYTES, name) F(BYTES, from) F(BYTES, directory)
 /* key: of its certificate; machine: a hash of its address; node: 0 for a client; role: enum role; level: the newest
- * that it speaks; from: its address and the name of its certificate; version: empty if it names none. */
+ * that it speaks, or that at which a node still is; from: its address and the name of its certificate; version: empty if it names none. */
 #define REFUSED_PROGRAM_FIELDS(F, L)                                                               \
     F(U64, key) F(U64, machine) F(U32, node) F(U8, role) F(U32, level) F(U64, silent_ms)           \
     F(BYTES, from) F(BYTES, version)

@@ -364,6 +364,7 @@ static int probe_once(struct client *c, uint64_t deadline_ns, GString *why)
 {
     struct place place = {0};
     uint64_t asked = 0;
+    size_t first_len = 0;
     int common = 0;
 
     for (int i; (i = next_to_ask(c, asked, place.leader)) >= 0; asked |= UINT64_C(1) << i) {
@@ -383,8 +384,11 @@ static int probe_once(struct client *c, uint64_t deadline_ns, GString *why)
         else if (r == 0)
             errmsg_set(&msg, 0, "node n%u knows no leader", n->id);
         g_string_append_printf(why, "%s%s", why->len ? "; " : "", msg.text);
+        first_len = asked ? first_len : why->len;
         common = !asked || r == common ? r : -ERR_UNREACHABLE;
     }
+    if (common == -ERR_FORMAT) /* all say the same, at a length that would not fit the message */
+        g_string_truncate(why, first_len);
     return is_lasting(common) ? common : -ERR_UNREACHABLE;
 }
 

@@ -123,11 +123,12 @@ static int pass_floor(struct upgrade *u, struct errmsg *msg)
             return errmsg_set(msg, -ERR_DENIED, ONLY_ADMINISTRATORS);
         has_time = look_again(u);
     }
-    if (u->level.level >= LEVEL_OLDEST)
-        return 0;
-    return errmsg_set(
-        msg, -ERR_TIMEOUT,
-        "a majority of the nodes must run the new version first; see raftfs-upgrade(7)");
+    if (u->level.level < LEVEL_OLDEST)
+        return errmsg_set(
+            msg, -ERR_TIMEOUT,
+            "a majority of the nodes must run the new version first; see raftfs-upgrade(7)");
+    (void)ctl_error("warning: older nodes and mounts are cut off now; raftfsctl health names them");
+    return 0;
 }
 
 static int finish(struct upgrade *u, struct errmsg *msg)

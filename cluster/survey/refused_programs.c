@@ -74,7 +74,7 @@ void health_refused_programs(const struct health_view *v, GArray *ret)
                                      : "the client";
         findings_add(ret, HEALTH_WELL, "too-old", p->node,
                      "%s at %s was turned away %" PRIu64
-                     " s ago, because it runs %s (feature level %u): %s",
+                     " s ago, because it runs %s at feature level %u: %s",
                      who, printable_text(&a, p->from), p->silent_ms / 1000,
                      p->version.n ? printable_text(&a, p->version) : "the first release", p->level,
                      remedy(p, v->level->level));

@@ -12,7 +12,7 @@ struct refused {
     uint32_t node; /* 0: a client */
     enum role role;
     bool read_only;
-    unsigned level;    /* the newest that it speaks */
+    unsigned level;    /* the newest that it speaks, or that of a node below the floor */
     uint64_t heard_at; /* tick */
     char from[sizeof(((struct conn *)NULL)->text)];
     char version[VERSION_BYTES];
@@ -55,13 +55,16 @@ void too_old_add(const struct conn *c, const struct msg_hello *hello, const char
     struct node *n = c->node;
     GArray *all = live_list(n);
     struct levels levels = {0};
+    if (levels_hear(hello->software, &levels) < 0)
+        return;
     struct refused r = {
         .key = c->key,
         .machine = c->machine,
         .node = node_of(c, hello),
         .role = c->role,
         .read_only = c->read_only,
-        .level = levels_hear(hello->software, &levels) == 0 ? levels.newest : 0,
+        .level =
+            levels.cluster != 0 && levels.cluster < LEVEL_OLDEST ? levels.cluster : levels.newest,
         .heard_at = n->now,
     };
     g_strlcpy(r.from, c->text, sizeof(r.from));
