@@ -515,12 +515,6 @@ struct bytes key_headings(struct arena *a, uint16_t shards, struct bytes name, u
     return run_key(a, shards, 's', name, epoch, 'h', preliminary, 14);
 }
 
-struct bytes key_former_headings(struct arena *a, uint16_t shards, struct bytes name,
-                                 uint64_t epoch)
-{
-    return run_key(a, shards, 's', name, epoch, 'h', 2, 14);
-}
-
 struct bytes key_column_map(struct arena *a, uint16_t shards, struct bytes name, uint64_t epoch,
                             uint32_t piece)
 {

@@ -21,7 +21,6 @@
  *     's' name 0 epoch(be64) 'v' 0(be32)       u64 time at which the result of an incremental job was
  *                                              last known to match its input
  *     's' name 0 epoch(be64) 'h' 0 or 1(be32)  headings; 1: preliminary (mr/task/builtin/headings.h)
- *     's' name 0 epoch(be64) 'h' 2(be32)       former headings (mr/service/former_headings.h)
  *     's' name 0 epoch(be64) 'o' kind(be32)    the header row of a phase (mr/service/header_row.h)
  *     's' name 0 epoch(be64) 'p' piece(be32)   where the input has its columns (mr/base/column_map.h)
  *     's' name 0 epoch(be64) 'M' or 'R' task(be32) attempt(be32) n(be32)
@@ -275,8 +274,6 @@ struct bytes key_bounds(struct arena *a, uint16_t shards, struct bytes name, uin
 struct bytes key_verified(struct arena *a, uint16_t shards, struct bytes name, uint64_t epoch);
 struct bytes key_headings(struct arena *a, uint16_t shards, struct bytes name, uint64_t epoch,
                           bool preliminary);
-struct bytes key_former_headings(struct arena *a, uint16_t shards, struct bytes name,
-                                 uint64_t epoch);
 struct bytes key_column_map(struct arena *a, uint16_t shards, struct bytes name, uint64_t epoch,
                             uint32_t piece);
 struct bytes key_header_row(struct arena *a, uint16_t shards, struct bytes name, uint64_t epoch,

@@ -8,7 +8,11 @@
  */
 #pragma once
 
+#include "cluster/base/arena.h"
 #include "mr/schema.h"
 
 /* True if the record lacks `exact_tables`, and some stage of its spec reads a table. Pure. */
 bool job_has_legacy_tables(const struct job_record *j);
+/* Those programs kept the quotes of a CSV name that follows a space, as in `"id", "price"`. Returns the stored headings
+ * (mr/task/builtin/headings.h) without such quotes; damaged ones stay as they are. */
+struct bytes legacy_headings_unquote(struct bytes headings, struct arena *a);

@@ -2,7 +2,7 @@
 #include "mr/service/coord/convert_tables.h"
 
 #include "mr/service/coord/incremental.h"
-#include "mr/service/former_headings.h"
+#include "mr/service/legacy_tables.h"
 #include "mr/stage.h"
 #include "mr/work_dir.h"
 
@@ -74,32 +74,29 @@ static int discard_tasks(struct coord *c, struct coord_job *j)
 }
 
 /* The tasks read the headings again. But an incremental job must keep the order of its columns, although its first
- * file may be another one by now. So it keeps headings that are still right, and sets others aside. */
-static int discard_headings(struct coord *c, const struct coord_job *j, struct txn *t)
+ * file may be another one by now. Its headings are rewritten in place, where workers of 0.7.0 obey them, too. */
+static int convert_headings(struct coord *c, const struct coord_job *j, bool preliminary,
+                            struct txn *t)
 {
-    const bool keeps_order = incremental_has_result(j) && spec_follows_first_file(j->spec);
-    const uint16_t shards = c->state.shards;
-    const struct bytes keys[] = {key_headings(&c->arena, shards, j->name, j->rec.epoch, false),
-                                 key_headings(&c->arena, shards, j->name, j->rec.epoch, true)};
-    struct bytes former = BYTES_NONE;
-    uint64_t version = 0;
-    for (size_t i = 0; keeps_order && !version && i < ARRAY_LEN(keys); i++) {
-        const int rc = state_get(&c->state, &c->arena, keys[i], &former, &version);
-        if (rc < 0)
-            return rc;
-        if (!version)
-            txn_absent(t, keys[i]);
-    }
-    if (version && !former_headings_are_quoted(former))
+    const struct bytes key =
+        key_headings(&c->arena, c->state.shards, j->name, j->rec.epoch, preliminary);
+    struct bytes headings;
+    uint64_t version;
+    if (!incremental_has_result(j) || !spec_follows_first_file(j->spec)) {
+        txn_delete(t, key);
         return 0;
-    if (version)
-        txn_put(t, key_former_headings(&c->arena, shards, j->name, j->rec.epoch), former);
-    for (size_t i = 0; i < ARRAY_LEN(keys); i++)
-        txn_delete(t, keys[i]);
+    }
+    const int rc = state_get(&c->state, &c->arena, key, &headings, &version);
+    if (rc < 0)
+        return rc;
+    if (!version)
+        txn_absent(t, key);
+    else if (j->spec->table.syntax == TABLE_CSV)
+        txn_put(t, key, legacy_headings_unquote(headings, &c->arena));
     return 0;
 }
 
-/* The headings go in the same transaction. A late attempt cannot store them again, because it compares
+/* The headings change in the same transaction. A late attempt cannot store them again, because it compares
  * the head of the record, which has the flag. */
 static int mark_exact(struct coord *c, struct coord_job *j)
 {
@@ -110,7 +107,9 @@ static int mark_exact(struct coord *c, struct coord_job *j)
     enc_job_record(&record, &j->rec);
     txn_version(&t, key, j->version);
     txn_put(&t, key, enc_view(&record));
-    const int rc = discard_headings(c, j, &t);
+    int rc = convert_headings(c, j, false, &t);
+    if (rc == 0)
+        rc = convert_headings(c, j, true, &t);
     return rc < 0 ? rc : txn_run(c->state.client, &t, c->state.patience_ms, c->state.cancel);
 }
 

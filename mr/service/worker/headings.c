@@ -10,7 +10,6 @@
 
 #include <unistd.h>
 #include "mr/service/first_files.h"
-#include "mr/service/former_headings.h"
 #include "mr/task/taskio.h"
 
 static struct bytes key_of(struct attempt *a, bool preliminary)
@@ -77,23 +76,6 @@ static int read_files(struct attempt *a, const struct first_files *files, struct
     return rc;
 }
 
-static int keep_former_order(struct attempt *a)
-{
-    const struct bytes key =
-        key_former_headings(&a->arena, a->state.shards, attempt_job(a), a->epoch);
-    struct bytes former;
-    uint64_t version;
-    int rc = state_get(&a->state, &a->arena, key, &former, &version);
-    if (rc < 0 || !version)
-        return rc;
-    rc = former_headings_apply(former, &a->arena, &a->headings);
-    if (rc < 0)
-        return attempt_failed(a, rc,
-                              "the first file has other columns than before the upgrade, so their "
-                              "order cannot be kept (kill the job and submit it again)");
-    return 0;
-}
-
 /* Completes a->headings. *ret_sides: how many sides they now cover. */
 static int find(struct attempt *a, unsigned *ret_sides)
 {
@@ -105,8 +87,6 @@ static int find(struct attempt *a, unsigned *ret_sides)
         rc = read_files(a, &files, &a->headings);
         more = first_files_next_round(&files, a->spec, a->headings);
     }
-    if (rc == 0 && a->spec->incremental)
-        rc = keep_former_order(a);
     if (rc == 0)
         *ret_sides = a->spec->table.one_order
                          ? first_files_named_sides(a->headings)

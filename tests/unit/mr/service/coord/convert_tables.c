@@ -323,12 +323,12 @@ TEST(a_command_keeps_the_order_of_quoted_names_after_their_file_is_rewritten)
 
 TEST(an_update_fails_if_the_former_order_does_not_fit_the_names)
 {
-    begin_with_quoted_names(CUT);
+    begin_with_quoted_names("reduce: @sort\nout-header: yes\n");
     rig_put(&b.g, "/t/second", "k,id,cost\nb,2,20\n");
     rig_lead(&b.g, 1);
     T_EVENTUALLY(load().rec.error.n || rig_counter(&b.g, "x", "updates") == 1);
-    assert_non_null(strstr(rig_cat(&b.g, "x", "error"), "submit it again"));
-    assert_string_equal(rig_output(&b.g, "x"), "a\n");
+    assert_non_null(strstr(rig_cat(&b.g, "x", "error"), "has no column"));
+    assert_string_equal(rig_output(&b.g, "x"), "k,id,price\na,1,10\n");
     end();
 }
 
@@ -408,6 +408,20 @@ TEST(an_interrupted_restart_leaves_the_flag_unset_and_is_completed)
         assert_string_equal(batch_runs(&b), "a\nb\n");
         end();
     }
+}
+
+/* Workers of the last release look only there, and without them take the order of today's first file. */
+TEST(the_conversion_leaves_the_headings_in_place)
+{
+    struct bytes value;
+    uint64_t version;
+    begin_with_quoted_names("reduce: @sort\nout-header: yes\n");
+    assert_false(convert_until_write(UINT_MAX));
+    T_OK(state_get(&st, &arena, key_headings(&arena, st.shards, name(), load().rec.epoch, false),
+                   &value, &version));
+    assert_non_null(memmem(value.p, value.n, "price", 5));
+    assert_null(memchr(value.p, '"', value.n));
+    end();
 }
 
 TEST(an_interrupted_conversion_keeps_the_order_of_the_columns)
