@@ -32,7 +32,7 @@ say "a node that was down learns of a change"
 node_end 3
 same "$(ctl set heal-after 600s)" "heal-after 10m (overrides 30m in n1.conf, n2.conf)" "the answer"
 node_start 3
-wait_for 30 grep 'setting key=heal-after value=600s overrides=30m' n3.log || fail "n3 does not log it"
+wait_for 30 grep 'setting key=heal-after value=10m overrides=30m' n3.log || fail "n3 does not log it"
 
 say "alarms begin and end, and a scrub starts"
 for key in backup-max-age scrub-max-age; do
