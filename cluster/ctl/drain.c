@@ -252,8 +252,9 @@ static int check_old_guests(const struct drain *d)
            d->node, lines->str);
     (void)fflush(stdout);
     return ctl_error("node drain n%u: it is drained, but must not be stopped: upgrade or unmount "
-                     "the guests above, as in raftfs-upgrade(7), or give --force",
-                     d->node);
+                     "the guests above, as in raftfs-upgrade(7), and repeat the command. If that "
+                     "takes long: raftfsctl node resume n%u",
+                     d->node, d->node);
 }
 
 int drain_node(const struct ctl *ctl, struct client *c, uint32_t node, bool force)

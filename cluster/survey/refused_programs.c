@@ -58,7 +58,7 @@ static const char *remedy(const struct refused_program *p, unsigned cluster_leve
         return "install the new version there, and restart the node";
     if (p->level >= LEVEL_OLDEST)
         return "install the new version there, and run `raftfs --restart` for its mounts";
-    return "unmount there if it is a mount, and install the new version; see raftfs-upgrade(7)";
+    return "if it still does, unmount there and install the new version; see raftfs-upgrade(7)";
 }
 
 void health_refused_programs(const struct health_view *v, GArray *ret)
@@ -74,7 +74,7 @@ void health_refused_programs(const struct health_view *v, GArray *ret)
                                      : "the client";
         findings_add(ret, HEALTH_WELL, "too-old", p->node,
                      "%s at %s was turned away %" PRIu64
-                     " s ago, because it runs %s at feature level %u: %s",
+                     " s ago, because it ran %s at feature level %u: %s",
                      who, printable_text(&a, p->from), p->silent_ms / 1000,
                      p->version.n ? printable_text(&a, p->version) : "the first release", p->level,
                      remedy(p, v->level->level));

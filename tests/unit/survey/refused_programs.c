@@ -159,9 +159,8 @@ TEST(a_node_that_fails_to_answer_does_not_hide_the_list_of_the_next)
 
 TEST(a_notice_names_the_machine_the_time_and_the_version)
 {
-    assert_true(
-        notice_has(program(ROLE_CLIENT, 3500),
-                   "the client at 10.0.0.9 was turned away 3 s ago, because it runs 0.6.0"));
+    assert_true(notice_has(program(ROLE_CLIENT, 3500),
+                           "the client at 10.0.0.9 was turned away 3 s ago, because it ran 0.6.0"));
 }
 
 TEST(a_refused_node_is_named_by_its_id)
@@ -193,7 +192,7 @@ TEST(a_program_without_a_version_is_of_the_first_release)
 {
     struct refused_program p = program(ROLE_CLIENT, 0);
     p.version = BYTES_NONE;
-    assert_true(notice_has(p, "it runs the first release"));
+    assert_true(notice_has(p, "it ran the first release"));
 }
 
 TEST(what_a_program_says_of_itself_cannot_control_the_terminal)
