@@ -24,7 +24,7 @@ write_into() {
         n=$((n + 1))
         echo "$n" >>"$own/log" || fail "append to $own/log"
         echo "$n" >"$own/.new" && mv "$own/.new" "$own/$((n % 20))" || fail "replace a file in $own"
-        echo "$n" >"$T/last-$1"
+        echo "$n" >"$T/next-$1" && mv "$T/next-$1" "$T/last-$1" # or all_write could read it empty
     done
 }
 has_written_more() { [ "$(cat "last-$1")" -gt "$2" ]; }
