@@ -173,7 +173,7 @@ for verb in leave join leave join leave join none; do
     cp acknowledged expected/moved
     rm -f pause && signal_players CONT
     wait_for 60 ctl group $verb 2 --no-wait || fail "group $verb"
-    sleep 0.03
+    sleep 0.03 # no wait: it aims the stop into the moves, and the loop tries again if it misses
     node_kill $((3 - last)) STOP
     touch pause && signal_players STOP
     sed "/^peer n[^$last]/d" cluster/admin.conf >last.conf
