@@ -203,6 +203,9 @@ void fuzz_seeds(void)
         LIST(kv_write, writes, {KV_RETURN, KEY("\1"), .arg = 2}));
     ADD(KV_CMD_LOSS_REPORT, loss_report, .client = 1);
     ADD(KV_CMD_SESSION_TIME_OUT, session_close, .client = 1);
+    ADD(KV_CMD_EVICTION, eviction, .op = EVICTION_RECORD, .client = 1);
+    ADD(KV_CMD_EVICTION, eviction, .op = EVICTION_INHERIT, .client = 2, .previous = 1);
+    ADD(KV_CMD_EVICTION, eviction, .op = EVICTION_LIFT, .client = 2);
     ADD(KV_CMD_SESSION_CLOSE, session_close, .client = 1);
     ADD(KV_CMD_DELEGATION_REVOKE, delegation_revoke, 1, 1, 1, REVOKE_SESSION_ENDED, bytes_str("m"));
     fuzz_seed(enc_view(&e));

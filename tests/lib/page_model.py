@@ -183,7 +183,7 @@ def crash():
 
 def evict():
     name = f"{os.uname().nodename}:{os.path.dirname(here)}"
-    subprocess.run(["raftfsctl", "-c", "cluster/admin.conf", "session", "evict", name], check=True)
+    subprocess.run(["raftfsctl", "-c", "cluster/admin.conf", "session", "evict", "--continue", name], check=True)
 
 
 def lose_write(cause):

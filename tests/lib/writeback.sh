@@ -41,7 +41,7 @@ writeback_stat() {
 has_logged() { [ "$(writeback_stat "$1" logged)" -gt 0 ] || fail "$1 has logged nothing"; }
 
 health_says() { ctl health 2>&1 | grep -qF "$1"; }
-evict() { ctl session evict "$(hostname):$T/$1" >/dev/null; }
+evict() { ctl session evict --continue "$(hostname):$T/$1" >/dev/null; }
 # A killed process may be left as a zombie, which has no command line.
 holder_has_ended() { ! grep -qs . "/proc/$holder/cmdline" "/proc/$server/cmdline"; }
 forget_mount() {

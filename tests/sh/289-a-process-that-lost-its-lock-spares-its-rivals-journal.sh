@@ -94,7 +94,7 @@ evict() {
     name=":$T/$kind"
     [ "$kind" != guest ] || name="guests on node"
     session=$(ctl session list --json | jq -r --arg name "$name" '.[] | select(.name | contains($name)) | .session')
-    ctl session evict "$session" >/dev/null || fail "evict $kind"
+    ctl session evict --continue "$session" >/dev/null || fail "evict $kind"
 }
 # A write-back mount may refuse all changes until then, which would hide a missing fence.
 resume() { setfattr -n raftfs.writeback -v resume "$kind" && touch "$kind/$kind/probe" && sync "$kind/$kind/probe"; }

@@ -58,7 +58,7 @@ exec 5>stop
 wait_for 10 [ -s second ] || fail "no second lock"
 flock -n a/f true && fail "the lock excludes nobody"
 expect_fail raftfsctl -c "$T/cluster/client.conf" session evict "$(hostname):$T/b" -- "session evict: "
-ctl session evict "$(hostname):$T/b" >evicted || fail "evict"
+ctl session evict --continue "$(hostname):$T/b" >evicted || fail "evict"
 flock -n a/f true 5>&- || fail "the lock stands: $(cat evicted)"
 expect_fail ctl session evict "$(awk '{ print $3 }' evicted)" -- "there is no session"
 exec 5>&-

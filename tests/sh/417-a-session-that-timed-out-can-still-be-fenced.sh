@@ -35,3 +35,9 @@ say "a fence that comes too late says so"
 signal CONT
 wait_for 60 is_live back || fail "no new session"
 expect_fail ctl session evict "$(timed_out back)" -- "is back with a new session"
+touch back/file || fail "a time-out has fenced a mount"
+
+say "the others refuse changes"
+for mount in by-id by-name; do
+    expect_fail mkdir $mount/new -- "Input/output error"
+done

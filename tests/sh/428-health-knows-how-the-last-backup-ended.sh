@@ -36,7 +36,7 @@ same "$(result)" ok "the result"
 say "it is killed, and has failed once its session has ended"
 kill -KILL $backup
 wait $backup
-ctl session evict "$(ctl session list | awk '/raftfsctl/ { print $1 }')" >/dev/null || fail "evict"
+ctl session evict --continue "$(ctl session list | awk '/raftfsctl/ { print $1 }')" >/dev/null || fail "evict"
 wait_for 20 health_says "^the last backup was interrupted.*; the last good one was" || fail "$(cat health)"
 same "$(result)" failed "the result"
 ctl backup backups >/dev/null || fail "backup"

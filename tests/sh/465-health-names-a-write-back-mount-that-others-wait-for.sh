@@ -60,7 +60,7 @@ ctl backup backup >/dev/null || fail "backup"
 
 say "the eviction ends the wait"
 session=$(ctl status --json | jq -er '.delegations.holders[] | select(.waited_ms > 0) | .session')
-ctl session evict "$session" >/dev/null || fail "evict"
+ctl session evict --continue "$session" >/dev/null || fail "evict"
 wait "$reader" || fail "the reader failed"
 wait_for 20 finds possible-loss || fail "health reports no loss"
 grep -q "$T/a " finding || fail "the report does not name the mount: $(cat finding)"

@@ -45,6 +45,8 @@ say "everything is upgraded, and the cluster stays well at its level"
 for i in 1 2 3; do node_end $i && node_start_and_meet $i; done
 wait_for 60 health && health | grep "upgrade finish" || fail "health beside an older mount: $(ctl health)"
 restart_mount "$bin"
+expect_fail sh -c "raftfsctl -c cluster/admin.conf session evict '$(hostname):$T/mnt' && false" -- "the mount is not fenced"
+wait_for 30 touch mnt/words || fail "an eviction below level 11 has fenced the mount"
 write moved 4096
 ctl group create --gid 2 && ctl --timeout 120 group join 2 && ctl --timeout 120 group leave 2 || fail "move shards"
 for i in $(seq 16); do write "large$i" 2048 && write "small$i" $((i * 20)); done

@@ -120,7 +120,7 @@ class Mount:
     def evict(self):
         for session in self.cluster.query("session", "list"):
             if session["name"].endswith(f":{self.point}"):
-                self.cluster.ctl("session", "evict", str(session["session"]))
+                self.cluster.ctl("session", "evict", "--continue", str(session["session"]))
 
     def status_file(self, name):
         return users.as_root(calls.read_text, f"{self.root}/.raftfs/{name}")

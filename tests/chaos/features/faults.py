@@ -92,7 +92,7 @@ class Faults:
             require(time.monotonic() < deadline, f"nodes {list(starts)} do not start")
             time.sleep(0.2)
         for session in dead_sessions:
-            self.cluster.try_ctl("session", "evict", str(session))
+            self.cluster.try_ctl("session", "evict", "--continue", str(session))
 
     def has_started(self, node, earlier_starts):
         """On a full disk a node can start only while it has its ballast to give up. This tries again."""

@@ -126,7 +126,7 @@ class Injector:
 
     def end_sessions(self, sessions):
         for session in sessions:
-            self.cluster.try_ctl("session", "evict", str(session))
+            self.cluster.try_ctl("session", "evict", "--continue", str(session))
 
     @contextlib.contextmanager
     def rivals(self, programs):
@@ -154,7 +154,7 @@ class Injector:
         sessions = eventually(self.own_sessions)
         self.aim(rivals, may_release=not rivals)
         for session in sessions:
-            self.cluster.ctl("session", "evict", str(session))
+            self.cluster.ctl("session", "evict", "--continue", str(session))
         with self.rivals(rivals):
             self.release()
 

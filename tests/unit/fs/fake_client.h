@@ -57,7 +57,7 @@ void fake_refuse_blocks(struct fake_cluster *k, bool on);
 void fake_idle(struct client *c);
 /* What is kept of c in the shard that has most of it, in bytes. */
 size_t fake_kept(struct client *c);
-/* The session of c is fenced, as by `session evict`; also one that has timed out, while c has no new one. */
+/* The session of c is ended, as by `session evict --continue`; also one that has timed out, while c has no new one. */
 void fake_expire(struct client *c);
 /* The session of c ends by silence. */
 void fake_time_out(struct client *c);

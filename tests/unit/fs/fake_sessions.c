@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the fake cluster answers about sessions. */
+#include "cluster/client/eviction.h"
 #include "cluster/client/loss_report.h"
 #include "cluster/client/outcome.h"
 #include "cluster/client/session_end.h"
@@ -42,6 +43,17 @@ int client_session_end(struct client *c, uint64_t session, enum session_end *ret
     bool timed_out = session_events_find(kv_timed_out(c->k->kv), session) != NULL;
     pthread_mutex_unlock(&c->k->lock);
     *ret = listed ? SESSION_END_PENDING : timed_out ? SESSION_END_TIMED_OUT : SESSION_END_FENCED;
+    return 0;
+}
+
+/* This cluster evicts as `session evict --continue` does. */
+bool client_is_evicted(const struct client *c UNUSED)
+{
+    return false;
+}
+
+int client_lift_eviction(struct client *c UNUSED)
+{
     return 0;
 }
 

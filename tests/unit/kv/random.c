@@ -535,6 +535,7 @@ static const uint16_t message_of[] = {
     [KV_CMD_SESSION_TIME_OUT] = MSG_session_close,
     [KV_CMD_LOSS_REPORT] = MSG_loss_report,
     [KV_CMD_CERTS] = MSG_cert_register,
+    [KV_CMD_EVICTION] = MSG_eviction,
 };
 
 static bool is_well_formed(struct bytes entry)

@@ -421,6 +421,76 @@ TEST(the_session_that_timed_out_first_is_forgotten_first)
     kvt_destroy(f);
 }
 
+static unsigned eviction(struct kvt *f, enum eviction_op op, uint64_t client, uint64_t previous)
+{
+    CLEANUP(enc_finish) struct enc e = {0};
+
+    enc_eviction(&e, &(struct msg_eviction){(uint8_t)op, client, previous});
+    return kvt_command(f, KV_CMD_EVICTION, enc_view(&e));
+}
+
+/* What a mount learns that comes back after this session. */
+static bool comes_back_evicted(struct kvt *f, uint64_t previous)
+{
+    kvt_reopen(f);
+    return eviction(f, EVICTION_INHERIT, kvt_session(f, "next"), previous) == 0;
+}
+
+TEST(an_eviction_is_recorded_before_or_after_a_time_out)
+{
+    struct kvt *f = kvt_create();
+    uint64_t before = kvt_session(f, "before"), after = kvt_session(f, "after");
+    assert_int_equal(eviction(f, EVICTION_RECORD, before, 0), 0);
+    assert_false(kv_has_session(f->kv, before));
+    time_out(f, before);
+    time_out(f, after);
+    assert_false(comes_back_evicted(f, after));
+    assert_int_equal(eviction(f, EVICTION_RECORD, after, 0), ERR_NO_SESSION);
+    assert_int_equal(eviction(f, EVICTION_RECORD, after, 0), ERR_NO_SESSION);
+    assert_true(comes_back_evicted(f, before) && comes_back_evicted(f, after));
+    assert_false(has_timed_out(f, before) || has_timed_out(f, after));
+    kvt_destroy(f);
+}
+
+TEST(a_session_that_was_closed_is_not_evicted_and_cannot_be)
+{
+    struct kvt *f = kvt_create();
+    uint64_t c = kvt_session(f, "closed");
+    kvt_close_session(f, c);
+    assert_int_equal(eviction(f, EVICTION_RECORD, c, 0), ERR_NOT_FOUND);
+    assert_false(comes_back_evicted(f, c));
+    kvt_destroy(f);
+}
+
+TEST(an_eviction_passes_from_session_to_session_until_a_live_one_lifts_it)
+{
+    struct kvt *f = kvt_create();
+    uint64_t first = kvt_session(f, "m"), second = kvt_session(f, "m"), third = kvt_session(f, "m");
+    assert_int_equal(eviction(f, EVICTION_RECORD, first, 0), 0);
+    assert_int_equal(eviction(f, EVICTION_INHERIT, second, first), 0);
+    time_out(f, second);
+    assert_int_equal(eviction(f, EVICTION_LIFT, second, 0), ERR_NO_SESSION);
+    assert_int_equal(eviction(f, EVICTION_INHERIT, third, second), 0);
+    assert_int_equal(eviction(f, EVICTION_LIFT, third, 0), 0);
+    time_out(f, third);
+    assert_false(comes_back_evicted(f, third));
+    kvt_destroy(f);
+}
+
+TEST(the_oldest_eviction_is_forgotten_first_and_can_be_inherited_until_then)
+{
+    struct kvt *f = kvt_create();
+    uint64_t first = kvt_session(f, "first"), heir = kvt_session(f, "first");
+    assert_int_equal(eviction(f, EVICTION_RECORD, first, 0), 0);
+    for (unsigned i = 1; i < SESSIONS_MAX; i++)
+        assert_int_equal(eviction(f, EVICTION_RECORD, kvt_session(f, "later"), 0), 0);
+    assert_int_equal(eviction(f, EVICTION_INHERIT, heir, first), 0);
+    assert_false(comes_back_evicted(f, first));
+    assert_int_equal(kv_evicted(f->kv)->all->len, SESSIONS_MAX);
+    assert_true(bytes_eq(session_events_find(kv_evicted(f->kv), heir)->name, bytes_str("first")));
+    kvt_destroy(f);
+}
+
 static uint64_t open_with_nonce(struct kvt *f, uint64_t nonce, const char *name)
 {
     CLEANUP(enc_finish) struct enc e = {0};
@@ -478,5 +548,9 @@ T_MAIN(T(a_retry_gets_the_first_result_and_changes_nothing),
        T(live_sessions_are_listed_in_order_also_after_reopening),
        T(how_long_a_session_was_silent_is_known_after_reopening_and_goes_with_it),
        T(a_close_fences_a_session_before_or_after_its_time_out),
+       T(an_eviction_is_recorded_before_or_after_a_time_out),
+       T(a_session_that_was_closed_is_not_evicted_and_cannot_be),
+       T(an_eviction_passes_from_session_to_session_until_a_live_one_lifts_it),
+       T(the_oldest_eviction_is_forgotten_first_and_can_be_inherited_until_then),
        T(the_session_that_timed_out_first_is_forgotten_first),
        T(a_repeated_open_gets_the_session_it_has_made), T(a_busy_client_costs_no_get_but_its_keys))

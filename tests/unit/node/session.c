@@ -190,7 +190,31 @@ TEST(each_leader_knows_that_a_session_timed_out_until_it_is_evicted)
     cluster_destroy(c);
 }
 
-T_MAIN(T(each_leader_knows_that_a_session_timed_out_until_it_is_evicted),
+static unsigned eviction(struct cluster *c, unsigned role, struct msg_eviction m)
+{
+    struct test_client *k = client_at_leader(c, role);
+    return frame_status(c, client_wait(k, CLIENT_ASK(k, eviction, &m)), NULL);
+}
+
+TEST(each_leader_knows_of_an_eviction_which_only_an_administrator_records)
+{
+    struct test_client *k;
+    struct cluster *c = start(3, &k);
+    const struct msg_eviction record = {.op = EVICTION_RECORD, .client = client_open_session(k)};
+    assert_int_equal(keepalive(k, c, record.client), 0); /* the level rises once it was heard */
+    cluster_run(c, 400);
+    assert_int_equal(eviction(c, ROLE_CLIENT, record), ERR_DENIED);
+    assert_int_equal(eviction(c, ROLE_ADMIN, record), 0);
+    assert_int_equal(keepalive(k, c, record.client), ERR_NO_SESSION);
+    change_leader(c, 0);
+    const struct msg_eviction inherit = {
+        EVICTION_INHERIT, client_open_session(client_at_leader(c, ROLE_CLIENT)), record.client};
+    assert_int_equal(eviction(c, ROLE_CLIENT, inherit), 0);
+    cluster_destroy(c);
+}
+
+T_MAIN(T(each_leader_knows_of_an_eviction_which_only_an_administrator_records),
+       T(each_leader_knows_that_a_session_timed_out_until_it_is_evicted),
        T(an_administrator_ends_a_session_and_no_client_does),
        T(a_session_that_was_heard_tells_where_it_is), T(a_silent_session_expires_and_is_fenced),
        T(a_session_that_is_heard_lives),

@@ -97,7 +97,8 @@ TEST(health_names_the_group_that_holds_a_mount_up_and_says_what_an_eviction_cost
 {
     g_autoptr(GArray) findings = judge_held_up(false, GIB(1));
     assert_only(findings, "delegation-wait", "waits for group 2, which has no majority");
-    assert_only(findings, "delegation-wait", "loses those changes: raftfsctl session evict 8");
+    assert_only(findings, "delegation-wait",
+                "loses those changes: raftfsctl session evict --continue 8");
 }
 
 TEST(health_names_the_ways_out_if_a_full_disk_holds_a_mount_up)

@@ -81,10 +81,10 @@ TEST(resume_does_not_acknowledge_a_later_loss)
     pair_end(&p);
 }
 
-TEST(a_mount_without_write_back_cannot_be_resumed)
+TEST(a_mount_without_write_back_can_be_resumed_too)
 {
     struct pair p = writeback_pair();
-    T_ERRNO(EOPNOTSUPP, volume_resume(p.b.v));
+    T_OK(volume_resume(p.b.v));
     pair_end(&p);
 }
 
