@@ -79,6 +79,21 @@ enum hello_purpose { HELLO_MAIN = 0, HELLO_BULK = 1, HELLO_READ_ANYWHERE = 2 };
 #define TIMED_OUT_LIST_FIELDS(F, L)       F(U8, unused)
 #define TIMED_OUT_LIST_REPLY_FIELDS(F, L) F(U16, status) L(session_event, all, SESSIONS_MAX)
 
+/* From LEVEL_11 on (kv_evicted). EVICTION is also a KV_CMD_EVICTION's body, and is answered by STATUS once it is
+ * committed. EVICTED_LIST: the live sessions that have a record, as far as this node has applied them. */
+enum eviction_op {
+    /* By an administrator: ends `client` as CLOSE does, and records that. ERR_NO_SESSION: it is recorded, but had
+     * ended before. ERR_NOT_FOUND: the cluster does not know it, and records nothing. */
+    EVICTION_RECORD = 1,
+    /* A mount's new session `client` gets the record of `previous`. ERR_NOT_FOUND: neither has one. */
+    EVICTION_INHERIT = 2,
+    /* Deletes the record of `client`, if it has one. ERR_NO_SESSION: it has ended, so that stays. */
+    EVICTION_LIFT = 3,
+};
+#define EVICTION_FIELDS(F, L)           F(U8, op) F(U64, client) F(U64, previous)
+#define EVICTED_LIST_FIELDS(F, L)       F(U8, unused)
+#define EVICTED_LIST_REPLY_FIELDS(F, L) F(U16, status) L(session_event, all, SESSIONS_MAX)
+
 /* Both linearizable (cluster/kv/retained.h). RESULT_GET asks the owner of `shard` for the
  * stored result of a write of an ended session. It is answered by that TXN_REPLY, or by a STATUS:
  * ERR_NOT_FOUND if there is none, and another error if it cannot tell. SESSION_RETAINED asks group 0,

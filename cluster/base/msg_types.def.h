@@ -28,6 +28,9 @@
     X(session_end_reply, 36, SESSION_END_REPLY_FIELDS)                                             \
     X(timed_out_list, 37, TIMED_OUT_LIST_FIELDS)                                                   \
     X(timed_out_list_reply, 38, TIMED_OUT_LIST_REPLY_FIELDS)                                       \
+    X(eviction, 57, EVICTION_FIELDS)                                                               \
+    X(evicted_list, 58, EVICTED_LIST_FIELDS)                                                       \
+    X(evicted_list_reply, 59, EVICTED_LIST_REPLY_FIELDS)                                           \
     X(locate, 20, LOCATE_FIELDS)                                                                   \
     X(locate_reply, 21, LOCATE_REPLY_FIELDS)                                                       \
     X(node_status, 22, NODE_STATUS_FIELDS)                                                         \

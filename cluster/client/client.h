@@ -70,6 +70,8 @@ struct client_options {
     const char *name; /* shown in the session list, e.g. "raftfs host:/mnt/kv" */
     void (*on_session_lost)(void *ctx);
     void *ctx;
+    /* For a mount: which writes an eviction forbids (eviction.h). NULL: the client ignores evictions. */
+    bool (*is_change)(const struct msg_txn *m);
     uint32_t near;                          /* a node on the same machine; 0: none */
     const struct client_listener *listener; /* it outlives the client; NULL: keeps nothing */
     bool reads_locally; /* looks for nodes on this machine, for txn.bulk; unless read-from is set */

@@ -20,6 +20,7 @@
  *   cluster_time.c          the newest time that any group told
  *   session.c       the session, request numbers, the keeper thread
  *   session_adopt.c         the journal, by which another process adopts the session
+ *   eviction.c      whether the mount was evicted
  *   release.c       what nodes keep for retries, and need not any more
  *   listen.c        what groups promise to tell, and a thread for each that did
  *   client.c        the contract of client.h
@@ -162,6 +163,8 @@ struct client {
     pthread_cond_t keeper_work;         /* only the keeper waits for it */
     uint64_t session;                   /* lock; 0 none */
     bool session_lost, session_opening; /* lock */
+    uint64_t unconfirmed; /* the opening thread's: the next session, until it has inherited; or 0 */
+    _Atomic bool evicted; /* changes under the lock */
     uint64_t holder;                    /* atomic: the session, if it has sent a TAKE; else 0 */
     uint64_t awake_ns;                  /* atomic, clock_boot_ns: the keeper was at work */
     uint64_t next_seq;                  /* lock */
@@ -395,6 +398,10 @@ void session_abandon(struct client *c, struct client_call *call); /* takes the c
 void session_finish(struct client *c);
 /* Uses a session that another process has opened, and asks the cluster whether it is alive. */
 NODISCARD int session_adopt(struct client *c, uint64_t session, uint64_t next_seq);
+
+/* eviction.c: whether the mount was evicted under `previous` or `session`; the latter then has the record, too. */
+NODISCARD int eviction_inherit(struct client *c, uint64_t session, uint64_t previous,
+                               struct client_cancel *cancel, bool *ret_evicted);
 
 /* session_adopt.c: with the lock held, for the client's present session. */
 void journal_opened(struct client *c);

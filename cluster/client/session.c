@@ -149,17 +149,22 @@ static int ask_for_session(struct client *c, uint64_t deadline_ns, struct client
 /* Lets go of the lock meanwhile. */
 static int open_locked(struct client *c, uint64_t deadline_ns, struct client_cancel *cancel)
 {
-    uint64_t session = 0;
+    const uint64_t previous = c->session;
+    bool evicted = false;
 
     c->session_opening = true;
     pthread_mutex_unlock(&c->lock);
-    int r = ask_for_session(c, deadline_ns, cancel, &session);
+    int r = c->unconfirmed ? 0 : ask_for_session(c, deadline_ns, cancel, &c->unconfirmed);
+    if (r == 0) /* in this order, for the reason that session_end.h gives */
+        r = eviction_inherit(c, c->unconfirmed, previous, cancel, &evicted);
     pthread_mutex_lock(&c->lock);
     c->session_opening = false;
     if (r == 0)
         r = start_keeper(c);
     if (r == 0) {
-        c->session = session;
+        c->evicted |= evicted;
+        c->session = c->unconfirmed;
+        c->unconfirmed = 0;
         __atomic_store_n(&c->holder, 0, __ATOMIC_RELEASE);
         c->session_lost = false;
         was_awake(c, clock_boot_ns());
@@ -294,11 +299,19 @@ static bool window_open(const struct client *c, const struct client_call *call)
     return spanning < SESSION_WINDOW / 2 && (!oldest || oldest->later < window - 1);
 }
 
-/* 0, -ERR_BUSY or -ERR_NO_SESSION. The lock is held. */
+/* A write that is bound to an earlier session is told that this has ended. The lock is held. */
+static bool eviction_forbids(const struct client *c, const struct txn *t)
+{
+    return c->evicted && (!t->session || t->session == c->session) && c->options.is_change(&t->m);
+}
+
+/* 0, -ERR_BUSY, -ERR_NO_SESSION or -ERR_IO. The lock is held. */
 static int take_locked(struct client *c, struct client_call *call)
 {
     if (c->session_lost)
         return -ERR_NO_SESSION;
+    if (eviction_forbids(c, call->txn))
+        return -ERR_IO;
     if (!c->session || !window_open(c, call))
         return -ERR_BUSY;
     call->client = c->session;

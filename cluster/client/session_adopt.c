@@ -13,7 +13,7 @@ void journal_opened(struct client *c)
 
     if (!j)
         return;
-    j->session = 0;
+    /* The previous session stays until the last store: it has ended, but may have an eviction to pass on. */
     for (unsigned i = 0; i < SHARDS_MAX; i++)
         j->shards[i].unanswered = j->shards[i].epoch = j->shards[i].take_seq = 0;
     j->next_seq = c->next_seq;
@@ -123,6 +123,16 @@ static void listen_everywhere(struct client *c)
         client_keep_lease(c, shard);
 }
 
+/* If the session ends first, the next one inherits its eviction. */
+static void learn_eviction(struct client *c, uint64_t session)
+{
+    bool evicted = false;
+
+    while (client_session(c) && eviction_inherit(c, session, session, NULL, &evicted) < 0)
+        (void)!cancel_sleep(NULL, BACKOFF_MAX_MS, 0);
+    c->evicted = evicted;
+}
+
 int client_adopt(struct client *c, struct client_journal *journal)
 {
     /* In this order: a fence discards the result of a TAKE. */
@@ -142,5 +152,6 @@ int client_adopt(struct client *c, struct client_journal *journal)
         for (uint16_t shard = 0; shard < SHARDS_MAX; shard++)
             while (client_session(c) && !steps[i](c, shard))
                 (void)!cancel_sleep(NULL, BACKOFF_MAX_MS, 0);
+    learn_eviction(c, journal->session);
     return 0;
 }

@@ -1,18 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* raftfsctl session: who mounts the cluster; ends the session of one that does not answer;
+/* raftfsctl session: who mounts the cluster; evicts one that does not answer;
  * dismisses reports of lost changes. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include "cluster/base/clock.h"
+#include "cluster/base/level.h"
 #include "cluster/base/text/key_text.h"
 #include "cluster/base/text/refusal.h"
 #include "cluster/ctl/commands.h"
+#include "cluster/survey/health/health_evicted.h"
 #include "cluster/survey/members.h"
 #include "cluster/survey/records.h"
 #include "cluster/survey/session_list.h"
 
-#define PAUSE_US 50000
+#define PAUSE_US     50000
+#define MOUNT_PREFIX "raftfs " /* then HOST:DIRECTORY */
+#define LOCK_OUT     "raftfsctl cert revoke"
+/* Of the sessions of one name that have timed out, so many are recorded as evicted. A laptop may have thousands,
+ * which would push other mounts' records out, and only its last one counts. */
+#define NAMESAKES_MAX 64
 
 static int list(const struct session_list *s, bool timed_out, bool as_json)
 {
@@ -35,7 +42,7 @@ static const char *name_of(const struct session_seen *s)
 static bool is_called(const char *full, const char *name)
 {
     return strcmp(full, name) == 0 ||
-           (g_str_has_prefix(full, "raftfs ") && strcmp(full + strlen("raftfs "), name) == 0);
+           (g_str_has_prefix(full, MOUNT_PREFIX) && strcmp(full + strlen(MOUNT_PREFIX), name) == 0);
 }
 
 static bool is_sessionless(const struct session_list *s, const char *name)
@@ -82,12 +89,12 @@ static const struct session_seen *find(const struct session_list *s, const char 
         found = find_timed_out(s, 0, which);
     if (!found && is_sessionless(s, which))
         (void)ctl_error("session evict: %s is a guest or a read-only mount, and has no session; "
-                        "lock it out with raftfsctl cert revoke",
+                        "lock it out with " LOCK_OUT,
                         which);
     else if (!found)
-        (void)ctl_error(
-            "session evict: no session is called %s; raftfsctl session list shows the names",
-            which);
+        (void)ctl_error("session evict: no session is called %s; raftfsctl session list shows the "
+                        "names. It may be evicted already; " LOCK_OUT " locks any machine out",
+                        which);
     return found;
 }
 
@@ -135,60 +142,131 @@ static int await_end(struct client *c, uint64_t id, uint64_t deadline_ns, struct
                   : 0;
 }
 
-/* A mount that timed out repeatedly may have locks and buffers from any of those sessions. */
-static int fence_timed_out(const struct ctl *ctl, struct client *c, const struct session_list *s,
-                           const char *name, struct errmsg *msg)
+struct eviction {
+    const struct ctl *ctl;
+    struct client *client;
+    const struct session_seen *session;
+    bool by_name;
+    bool fences;   /* the mount is to refuse changes */
+    bool was_live; /* result: the last session that was ended had not ended before */
+    struct errmsg msg;
+};
+
+static uint64_t deadline_of(const struct eviction *e)
 {
-    int err = 0;
-    for (size_t i = 0; i < s->n_timed_out && err == 0; i++)
-        if (strcmp(s->timed_out[i].name, name) == 0)
-            err = end(c, s->timed_out[i].id, clock_deadline(ctl->timeout_s * UINT64_C(1000)), msg);
-    return err;
+    return clock_deadline(e->ctl->timeout_s * UINT64_C(1000));
 }
 
-/* The fence of a session that timed out is too late if its mount has gone on with a new one. */
-static int report_fence(struct client *c, const struct session_seen *s)
+/* -ERR_NOT_FOUND: the cluster does not know the session any more. */
+static int end_and_record(struct eviction *e, uint64_t id)
 {
+    struct enc body CLEANUP(enc_finish) = {0};
+    enc_eviction(&body, &(struct msg_eviction){.op = EVICTION_RECORD, .client = id});
+    int err = members_tell(e->client, MSG_eviction, enc_view(&body), deadline_of(e), &e->msg);
+    e->was_live = err == 0;
+    return err == -ERR_NO_SESSION ? 0 : err;
+}
+
+static int evict_session(struct eviction *e, uint64_t id)
+{
+    int err = e->fences ? end_and_record(e, id) : end(e->client, id, deadline_of(e), &e->msg);
+    if (err == -ERR_NOT_FOUND)
+        return errmsg_set(&e->msg, err,
+                          "session %" PRIu64 " has ended meanwhile, and nothing is fenced; see "
+                          "raftfsctl session list",
+                          id);
+    return err ? err : await_end(e->client, id, deadline_of(e), &e->msg);
+}
+
+/* A mount that timed out repeatedly may have locks and buffers from any of those sessions. */
+static int evict_timed_out(struct eviction *e, const struct session_list *all)
+{
+    unsigned found = 0;
+    int err = 0;
+    for (size_t i = all->n_timed_out; i-- > 0 && (err == 0 || err == -ERR_NOT_FOUND);) {
+        const struct session_seen *s = &all->timed_out[i];
+        if (s->id != e->session->id && strcmp(s->name, e->session->name) == 0)
+            err = e->fences && found++ < NAMESAKES_MAX
+                      ? end_and_record(e, s->id)
+                      : end(e->client, s->id, deadline_of(e), &e->msg);
+    }
+    return err == -ERR_NOT_FOUND ? 0 : err;
+}
+
+/* The eviction of a session that had ended is too late if its mount has gone on with a new one. But that may also be
+ * another mount in the same place, so it is evicted only if the administrator has given the name. */
+static int evict_successor(struct eviction *e)
+{
+    const struct session_seen *s = e->session;
     struct arena a CLEANUP(arena_finish) = {0};
     struct counter *live;
     size_t n;
-    int err = client_sessions(c, &a, &live, &n);
+    int err = client_sessions(e->client, &a, &live, &n);
     if (err)
-        return ctl_error("session evict: it is fenced, but may have a new session: %s; see "
-                         "raftfsctl session list",
-                         err_text(err));
-    for (size_t i = 0; i < n; i++)
-        if (live[i].value > s->id && strcmp(printable_text(&a, live[i].name), s->name) == 0)
-            return ctl_error("session evict: %s is back with a new session, which may have taken "
-                             "over its locks; "
-                             "to end that one, run: raftfsctl session evict %" PRIu64,
-                             s->name, live[i].value);
-    printf("fenced session %" PRIu64
-           " of %s, which had timed out: its locks and unflushed writes are lost\n",
-           s->id, name_of(s));
-    return CTL_OK;
+        return errmsg_set(&e->msg, err,
+                          "it has ended, but its mount may go on with a new session: %s; see "
+                          "raftfsctl session list",
+                          err_text(err));
+    for (size_t i = 0; i < n && err == 0; i++) {
+        if (live[i].value <= s->id || strcmp(printable_text(&a, live[i].name), s->name) != 0)
+            continue;
+        err = e->by_name ? evict_session(e, live[i].value)
+                         : errmsg_set(&e->msg, -ERR_FAILED,
+                                      "%s is back with a new session, which may change files and "
+                                      "have its locks; to evict that one, run: raftfsctl session "
+                                      "evict %s%" PRIu64,
+                                      s->name, e->fences ? "" : "--continue ", live[i].value);
+    }
+    return err;
+}
+
+static bool is_mount(const struct session_seen *s)
+{
+    return g_str_has_prefix(s->name, MOUNT_PREFIX);
+}
+
+static void warn_of_no_fence(const struct session_seen *s)
+{
+    if (is_mount(s))
+        (void)ctl_error("session evict: warning: the mount is not fenced, and can change files "
+                        "again when it returns. A fence needs feature level %d, which this mount "
+                        "or the cluster lacks (see raftfsctl upgrade). Before you start its "
+                        "programs elsewhere, power it off or lock it out with " LOCK_OUT,
+                        LEVEL_11);
+    else
+        (void)ctl_error("session evict: warning: only mounts are fenced. A node's guests and jobs "
+                        "go on with a new session; lock a guest out with " LOCK_OUT
+                        ", or a node with raftfsctl node remove");
 }
 
 static int evict(struct ctl *ctl, struct client *c, const struct session_list *all,
-                 const char *which)
+                 const char *which, bool continues)
 {
     const struct session_seen *s = find(all, which);
-    struct errmsg msg = {""};
     if (!s)
         return CTL_FAILED;
-    int err = fence_timed_out(ctl, c, all, s->name, &msg);
-    uint64_t deadline_ns = clock_mono_ns() + ctl->timeout_s * UINT64_C(1000000000);
+    const bool timed_out = find_timed_out(all, s->id, NULL);
+    struct eviction e = {.ctl = ctl,
+                         .client = c,
+                         .session = s,
+                         .by_name = is_called(s->name, which),
+                         .fences = !continues && is_mount(s) && client_level(c) >= LEVEL_11,
+                         .was_live = !timed_out};
+    if (!continues && !e.fences)
+        warn_of_no_fence(s);
+    int err = evict_timed_out(&e, all);
     if (err == 0)
-        err = end(c, s->id, deadline_ns, &msg);
-    if (err == 0)
-        err = await_end(c, s->id, deadline_ns, &msg);
+        err = evict_session(&e, s->id);
+    if (err == 0 && !e.was_live)
+        err = evict_successor(&e);
     if (err)
-        return ctl_error("session evict: %s", msg.text);
-    if (find_timed_out(all, s->id, NULL))
-        return report_fence(c, s);
-    printf("ended session %" PRIu64
-           " of %s: its locks are free; its unflushed writes, a second's worth at most, are lost\n",
-           s->id, name_of(s));
+        return ctl_error("session evict: %s", e.msg.text);
+    printf("%s session %" PRIu64 " of %s%s: its locks are free; its unflushed writes, a second's "
+           "worth at most, are lost\n",
+           e.fences ? "fenced" : "ended", s->id, name_of(s),
+           timed_out ? ", which had timed out" : "");
+    if (e.fences)
+        puts("That mount now refuses all changes. To end that, " EVICTION_REMEDY);
     return CTL_OK;
 }
 
@@ -210,11 +288,13 @@ static int dismiss(const struct ctl *ctl, struct client *c, const struct delegat
 
 int cmd_session(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)
 {
-    gboolean as_json = FALSE, timed_out = FALSE;
+    gboolean as_json = FALSE, timed_out = FALSE, continues = FALSE;
     const GOptionEntry entries[] = {
         {"json", 'j', 0, G_OPTION_ARG_NONE, &as_json, "list: print a JSON array", NULL},
         {"timed-out", 0, 0, G_OPTION_ARG_NONE, &timed_out,
          "list: show the sessions that have timed out instead", NULL},
+        {"continue", 0, 0, G_OPTION_ARG_NONE, &continues,
+         "evict: let the mount go on changing files", NULL},
         {NULL},
     };
     if (!ctl_parse(ctl, self, entries, &argc, &argv, 1, 2))
@@ -226,6 +306,8 @@ int cmd_session(struct ctl *ctl, const struct ctl_command *self, int argc, char 
             "session: expected list, or evict and a session's number or name, or dismiss");
     if (timed_out && !lists)
         return ctl_usage("session: --timed-out is an option of list");
+    if (continues && (lists || dismisses))
+        return ctl_usage("session: --continue is an option of evict");
     struct client *CLEANUP(client_destroy) c = ctl_connect(ctl, true);
     struct session_list s CLEANUP(session_list_finish) = {0};
     struct errmsg msg = {""};
@@ -237,5 +319,5 @@ int cmd_session(struct ctl *ctl, const struct ctl_command *self, int argc, char 
         return dismiss(ctl, c, &s.delegations);
     if ((timed_out || !lists) && session_list_ask_timed_out(c, ctl->timeout_s * 1000, &s, &msg) < 0)
         return ctl_error("session: %s", msg.text);
-    return lists ? list(&s, timed_out, as_json) : evict(ctl, c, &s, argv[2]);
+    return lists ? list(&s, timed_out, as_json) : evict(ctl, c, &s, argv[2], continues);
 }

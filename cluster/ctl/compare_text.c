@@ -58,6 +58,8 @@ static const char *table_name(enum kv_table table)
         return "silent sessions";
     case TABLE_TIMED_OUT:
         return "sessions that timed out";
+    case TABLE_EVICTED:
+        return "evicted sessions";
     case TABLE_RETAINED:
         return "sessions whose results are retained";
     case TABLE_LISTENER:

@@ -73,7 +73,8 @@ static const struct ctl_command commands[] = {
     {"session", "VERB ...", "list mounts, or end the session of one",
      "session list [--json]    show each session's start, address and name, and if it is slow\n"
      "session list --timed-out show those that have timed out, which evict can still fence\n"
-     "session evict ID|NAME    release its locks immediately; its unflushed writes are lost\n"
+     "session evict ID|NAME    fence a mount: it loses its locks and unflushed writes, and\n"
+     "                         refuses changes until it is resumed, unless --continue is given\n"
      "session dismiss          end health's reports that a write-back mount may have lost changes",
      cmd_session},
     {"locks", "[PATH]", "show who holds and who waits for locks",

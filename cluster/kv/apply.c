@@ -472,6 +472,8 @@ static int apply_one(struct kv *kv, const struct kv_entry *e, const struct kv_si
     case KV_CMD_SESSION_CLOSE:
     case KV_CMD_SESSION_TIME_OUT:
         return apply_session_close(kv, e, body, sink);
+    case KV_CMD_EVICTION:
+        return apply_eviction(kv, e, body, sink);
     case KV_CMD_SESSION_RELEASE: /* leaves rows as older programs know them */
         return apply_session_release(kv, e, body, sink);
     case KV_CMD_CHECK:

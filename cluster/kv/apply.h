@@ -22,6 +22,7 @@ typedef int apply_fn(struct kv *kv, const struct kv_entry *e, struct bytes body,
                      const struct kv_sink *sink);
 
 apply_fn apply_session_open, apply_session_close, apply_session_set, apply_sessions_fenced;
+apply_fn apply_eviction;
 apply_fn apply_session_release, apply_session_silent, apply_clock;
 apply_fn apply_level, apply_listener, apply_delegation_revoke, apply_loss_report;
 apply_fn apply_snapshot;

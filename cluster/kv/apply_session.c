@@ -149,12 +149,12 @@ const struct session_events *kv_timed_out(const struct kv *kv)
     return &kv->timed_out;
 }
 
-/* SESSION_CLOSE wins in either order: it deletes the record, and only a live session gets one. */
+/* Any other end wins over a time-out in either order: it deletes the record, and only a live session gets one. */
 static int record_end(struct kv *kv, const struct kv_entry *e, uint64_t client)
 {
     const struct session *s = sessions_find(&kv->sessions, client);
 
-    if (e->data.p[0] == KV_CMD_SESSION_CLOSE) {
+    if (e->data.p[0] != KV_CMD_SESSION_TIME_OUT) {
         session_events_delete(&kv->timed_out, client, &kv->round, &kv->arena);
         return stop_retaining(kv, client);
     }
@@ -165,6 +165,18 @@ static int record_end(struct kv *kv, const struct kv_entry *e, uint64_t client)
     return kv->level >= STORED_LEVEL_RESULTS_KEPT ? retain(kv, e, client) : 0;
 }
 
+/* The session may have ended before. */
+static int end_session(struct kv *kv, const struct kv_entry *e, uint64_t client)
+{
+    int err = record_end(kv, e, client);
+
+    if (err || !sessions_find(&kv->sessions, client))
+        return err;
+    if (kv_config(kv)->num > 0)
+        await_fencing(kv, e, client);
+    return fence(kv, client);
+}
+
 int apply_session_close(struct kv *kv, const struct kv_entry *e, struct bytes in,
                         const struct kv_sink *sink)
 {
@@ -172,15 +184,70 @@ int apply_session_close(struct kv *kv, const struct kv_entry *e, struct bytes in
 
     if (kv->gid != 0 || dec_session_close(in, &kv->arena, &m) < 0)
         return answer_session(kv, e, sink, ERR_INVALID, 0);
-    int err = record_end(kv, e, m.client);
-    if (err)
-        return err;
-    if (!sessions_find(&kv->sessions, m.client))
-        return answer_session(kv, e, sink, ERR_NO_SESSION, m.client);
-    if (kv_config(kv)->num > 0)
-        await_fencing(kv, e, m.client);
-    err = fence(kv, m.client);
-    return err ? err : answer_session(kv, e, sink, 0, m.client);
+    const int status = kv_has_session(kv, m.client) ? 0 : ERR_NO_SESSION;
+    int err = end_session(kv, e, m.client);
+    return err ? err : answer_session(kv, e, sink, status, m.client);
+}
+
+const struct session_events *kv_evicted(const struct kv *kv)
+{
+    return &kv->evicted;
+}
+
+static void put_eviction(struct kv *kv, uint64_t client, struct bytes name, uint64_t time)
+{
+    /* The name may be that of the record which a full table drops. */
+    const struct session_event record = {client, arena_copy(&kv->arena, name), time};
+
+    session_events_put(&kv->evicted, &record, &kv->round, &kv->arena);
+}
+
+/* These three return the verdict (enum eviction_op). */
+static int record_eviction(struct kv *kv, const struct kv_entry *e, uint64_t client)
+{
+    const struct session *live = sessions_find(&kv->sessions, client);
+    const struct session_event *timed_out = session_events_find(&kv->timed_out, client);
+
+    if (live || timed_out)
+        put_eviction(kv, client, live ? bytes_of(live->name, live->name_len) : timed_out->name,
+                     e->time_ns);
+    return live ? 0 : session_events_find(&kv->evicted, client) ? -ERR_NO_SESSION : -ERR_NOT_FOUND;
+}
+
+/* The previous record stays, because the mount may die before it has switched to the new session. */
+static int inherit_eviction(struct kv *kv, const struct msg_eviction *m)
+{
+    const struct session_event *previous = session_events_find(&kv->evicted, m->previous);
+
+    if (session_events_find(&kv->evicted, m->client))
+        return 0;
+    if (previous)
+        put_eviction(kv, m->client, previous->name, previous->time);
+    return previous ? 0 : -ERR_NOT_FOUND;
+}
+
+/* Only for a live session, or a late request would undo the next eviction. */
+static int lift_eviction(struct kv *kv, uint64_t client)
+{
+    if (!kv_has_session(kv, client))
+        return -ERR_NO_SESSION;
+    session_events_delete(&kv->evicted, client, &kv->round, &kv->arena);
+    return 0;
+}
+
+int apply_eviction(struct kv *kv, const struct kv_entry *e, struct bytes in,
+                   const struct kv_sink *sink)
+{
+    struct msg_eviction m;
+
+    if (kv->gid != 0 || dec_eviction(in, &kv->arena, &m) < 0)
+        return apply_status(kv, e, sink, -ERR_INVALID);
+    const int verdict = m.op == EVICTION_RECORD    ? record_eviction(kv, e, m.client)
+                        : m.op == EVICTION_INHERIT ? inherit_eviction(kv, &m)
+                        : m.op == EVICTION_LIFT    ? lift_eviction(kv, m.client)
+                                                   : -ERR_INVALID;
+    int err = m.op == EVICTION_RECORD ? end_session(kv, e, m.client) : 0;
+    return err ? err : apply_status(kv, e, sink, verdict);
 }
 
 int apply_session_silent(struct kv *kv, const struct kv_entry *e, struct bytes in,

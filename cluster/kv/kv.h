@@ -97,6 +97,7 @@ enum kv_command {
     KV_CMD_LOSS_REPORT = 51,      /* msg_loss_report; group 0 only */
     KV_CMD_SESSION_SETS = 52,     /* msg_session_sets; as SESSION_SET */
     KV_CMD_CERTS = 53,            /* msg_cert_register; group 0 only */
+    KV_CMD_EVICTION = 54,         /* msg_eviction; group 0 only */
 };
 
 struct kv_entry {
@@ -316,6 +317,9 @@ bool kv_lists_session(const struct kv *kv, uint64_t client);
 /* Of group 0: the last SESSIONS_MAX sessions that SESSION_TIME_OUT has ended, but for those that a
  * SESSION_CLOSE has named since (session_events.h). */
 const struct session_events *kv_timed_out(const struct kv *kv);
+/* Of group 0: the last SESSIONS_MAX sessions that were evicted or have inherited an eviction, with the time of that.
+ * Their mounts refuse changes (cluster/client/eviction.h). */
+const struct session_events *kv_evicted(const struct kv *kv);
 
 /* The bytes of one command, for proposing. */
 struct buf *kv_command(enum kv_command cmd, struct bytes body);

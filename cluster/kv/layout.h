@@ -53,6 +53,7 @@
  *   TABLE_TIMED_OUT 0x62  client be64              the same; of group 0
  *   TABLE_RETAINED 0x63   client be64              the same, without a name (retained.h)
  *   TABLE_CERT     0x64   key be64                 a msg_cert_register of one (certs.h); of group 0
+ *   TABLE_EVICTED  0x65   client be64              as TABLE_LOSS; of group 0
  *
  * Format 2 has the tables from TABLE_CONFIG on, but for TABLE_MET, and 'p', 's' and 't'. A store
  * becomes one of format 2 with the first such row: until then an older program can open it, from
@@ -102,6 +103,7 @@ enum kv_table {
     TABLE_TIMED_OUT = 0x62,
     TABLE_RETAINED = 0x63,
     TABLE_CERT = 0x64,
+    TABLE_EVICTED = 0x65,
 };
 
 #define VALUE_INLINE 0

@@ -226,6 +226,10 @@ static int load_tables(struct kv *kv, const char **ret_what)
         err = session_events_load(&kv->retained, store, a);
     if (err)
         return err;
+    *ret_what = "evicted sessions";
+    err = session_events_load(&kv->evicted, store, a);
+    if (err)
+        return err;
     *ret_what = "write delegations";
     err = kv_delegations_load(&kv->delegations, kv->shards, store, a);
     if (err)
@@ -243,6 +247,7 @@ static struct kv *kv_alloc(struct store *store, uint32_t gid, uint16_t shards)
     kv->shards = shards;
     sessions_init(&kv->sessions);
     session_events_init(&kv->timed_out, TABLE_TIMED_OUT, SESSIONS_MAX);
+    session_events_init(&kv->evicted, TABLE_EVICTED, SESSIONS_MAX);
     session_events_init(&kv->retained, TABLE_RETAINED, RETAINED_MAX);
     nodes_init(&kv->nodes);
     groups_init(&kv->groups);
@@ -319,6 +324,7 @@ void kv_close(struct kv *kv)
         return;
     sessions_finish(&kv->sessions);
     session_events_finish(&kv->timed_out);
+    session_events_finish(&kv->evicted);
     session_events_finish(&kv->retained);
     nodes_finish(&kv->nodes);
     groups_finish(&kv->groups);

@@ -374,6 +374,14 @@ static void want_session_close(struct kv *kv, struct arena *a, struct bytes in)
     }
 }
 
+static void want_eviction(struct kv *kv, struct arena *a, struct bytes in)
+{
+    struct msg_eviction m;
+
+    if (dec_eviction(in, a, &m) == 0 && m.op == EVICTION_RECORD)
+        want_traces(kv, a, m.client, m.client);
+}
+
 /* The traces, and once they are there the results that they name. */
 static void want_session_release(struct kv *kv, struct arena *a, struct bytes in)
 {
@@ -522,6 +530,7 @@ static void (*const wants[])(struct kv *kv, struct arena *a, struct bytes in) = 
     [KV_CMD_OUTCOME] = want_outcome,
     [KV_CMD_SESSION_CLOSE] = want_session_close,
     [KV_CMD_SESSION_TIME_OUT] = want_session_close,
+    [KV_CMD_EVICTION] = want_eviction,
     [KV_CMD_SESSION_RELEASE] = want_session_release,
     [KV_CMD_SESSION_SET] = want_session_set,
     [KV_CMD_SESSION_SETS] = want_session_sets,

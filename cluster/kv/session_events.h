@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * session_events.h - a bounded table of sessions to which something has happened, with the time and the
- * session's name. It outlives the sessions. TABLE_LOSS, TABLE_TIMED_OUT and TABLE_RETAINED are such tables.
+ * session's name. It outlives the sessions. TABLE_LOSS and TABLE_TIMED_OUT, for example, are such tables.
  *
  * It is kept whole in memory. One thread. Pointers into it are borrowed until the next change.
  */

@@ -37,7 +37,7 @@ struct kv {
     uint64_t index, term, time_ns; /* applied */
 
     struct sessions sessions;
-    struct session_events timed_out;
+    struct session_events timed_out, evicted;
     struct session_events retained; /* retained.h */
     struct nodes nodes;
     struct groups groups;

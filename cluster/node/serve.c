@@ -77,6 +77,8 @@ static const struct request_kind kinds[] = {
     {MSG_timed_out_list, ANYONE, false, serve_timed_out_list, read_timed_out_list},
     {MSG_loss_report, ANYONE, false, serve_loss_report},
     {MSG_session_evict, MAY(ROLE_ADMIN), false, serve_session_evict},
+    {MSG_eviction, ANYONE, false, serve_eviction},
+    {MSG_evicted_list, ANYONE, false, serve_evicted_list},
     {MSG_session_states, ANYONE, false, serve_session_states},
     {MSG_session_release, ANYONE, false, serve_session_release},
     {MSG_delegation_list, ANYONE, false, serve_delegation_list},

@@ -31,6 +31,8 @@ int serve_wait(struct conn *c, uint64_t id, struct bytes body);
 int serve_session_open(struct conn *c, uint64_t id, struct bytes body);
 int serve_session_close(struct conn *c, uint64_t id, struct bytes body);
 int serve_session_evict(struct conn *c, uint64_t id, struct bytes body);
+int serve_eviction(struct conn *c, uint64_t id, struct bytes body);
+int serve_evicted_list(struct conn *c, uint64_t id, struct bytes body);
 int serve_session_states(struct conn *c, uint64_t id, struct bytes body);
 int serve_session_release(struct conn *c, uint64_t id, struct bytes body);
 int serve_session_list(struct conn *c, uint64_t id, struct bytes body);

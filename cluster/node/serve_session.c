@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What clients ask about sessions: group 0 has them. */
+#include "cluster/base/level.h"
 #include "cluster/kv/retained.h"
 #include "cluster/node/link/route.h"
 #include "cluster/node/listen.h"
@@ -45,6 +46,39 @@ int serve_session_evict(struct conn *c, uint64_t id, struct bytes body)
     enc_session_close(&e, &close);
     node_log(c->node, LOG_INFO, "evict client=%" G_GUINT64_FORMAT " by=\"%s\"", m.client, c->text);
     return group_propose_for(session_group(c), c, id, KV_CMD_SESSION_CLOSE, enc_view(&e));
+}
+
+int serve_eviction(struct conn *c, uint64_t id, struct bytes body)
+{
+    struct msg_eviction m;
+    if (dec_eviction(body, &c->node->scratch, &m) < 0)
+        return MALFORMED;
+    if (c->read_only || (m.op == EVICTION_RECORD && c->role != ROLE_ADMIN))
+        return -ERR_DENIED;
+    if (node_level(c->node) < LEVEL_11)
+        return -ERR_BUSY;
+    if (m.op != EVICTION_INHERIT)
+        node_log(c->node, LOG_INFO, "%s client=%" G_GUINT64_FORMAT " by=\"%s\"",
+                 m.op == EVICTION_RECORD ? "evict-and-fence" : "mount-resume", m.client, c->text);
+    return group_propose_for(session_group(c), c, id, KV_CMD_EVICTION, body);
+}
+
+int serve_evicted_list(struct conn *c, uint64_t id, struct bytes body)
+{
+    struct msg_evicted_list m;
+    if (dec_evicted_list(body, &c->node->scratch, &m) < 0)
+        return MALFORMED;
+    const struct kv *kv = session_group(c)->kv;
+    const GArray *records = kv_evicted(kv)->all;
+    struct msg_evicted_list_reply reply = {
+        .all = arena_array(&c->node->scratch, records->len + 1, sizeof(*reply.all))};
+    for (guint i = 0; i < records->len; i++) {
+        const struct session_event *record = &g_array_index(records, struct session_event, i);
+        if (kv_has_session(kv, record->client))
+            reply.all[reply.n_all++] = *record;
+    }
+    CONN_ANSWER(c->node, c->token, evicted_list_reply, id, &reply);
+    return 0;
 }
 
 int serve_keepalive(struct conn *c, uint64_t id, struct bytes body)

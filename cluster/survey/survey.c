@@ -7,6 +7,7 @@
 #include "cluster/base/level.h"
 #include "cluster/base/proto/restoring.h"
 #include "cluster/base/net/tls.h"
+#include "cluster/client/query.h"
 #include "cluster/survey/places.h"
 #include "cluster/survey/records.h"
 #include "cluster/survey/health/redundancy.h"
@@ -101,6 +102,10 @@ static void ask_places(struct survey *s, unsigned timeout_ms)
     if (best)
         (void)!record_list_ask(s->client, best->answer->node, timeout_ms, &s->places_arena,
                                &s->records, &msg);
+    if (best && client_level(s->client) >= LEVEL_11)
+        (void)CLIENT_QUERY(s->client, best->answer->node, timeout_ms, evicted_list,
+                           &(struct msg_evicted_list){0}, evicted_list_reply, &s->places_arena,
+                           &s->evicted, NULL);
 }
 
 /* Asks for the list of delegations, but only the nodes whose counters show some, or lost ones. */
@@ -306,6 +311,7 @@ void survey_judge(const struct survey *s, GArray *ret)
                             .records = &s->records,
                             .restoring = is_restoring(s),
                             .detours = &s->detours,
+                            .evicted = &s->evicted,
                             .older_mounts = &s->older_mounts,
                             .refused_programs = &s->refused_programs,
                             .balance = s->balance,

@@ -38,8 +38,9 @@ struct survey {
     struct members members_guess; /* without a leader: as the most advanced node says */
     struct owners owners;         /* the same; no owners if nobody does */
     struct msg_groups_reply places;
-    struct msg_record_list_reply records; /* empty if nobody lists them */
-    struct arena places_arena;            /* of both */
+    struct msg_record_list_reply records;  /* empty if nobody lists them */
+    struct msg_evicted_list_reply evicted; /* the same */
+    struct arena places_arena;             /* of these three */
     struct status_node nodes[NODES_MAX];
     struct status_groups groups;
     struct delegation_list delegations;

@@ -237,9 +237,13 @@ void core_drain(struct volume *v);
 void core_note_lost_buffer(struct volume *v); /* of an earlier process; before core_restore */
 /* After volume_sync and before an exit without volume_close, when no program changes anything any more. */
 void core_leave(struct volume *v);
-/* -EIO once logged changes have been lost. For changes that are only buffered; transactions check it. */
+/* For client_options.is_change: whether it writes files, quotas or jobs. */
+bool volume_is_change(const struct msg_txn *m);
+/* -EIO once logged changes have been lost, or the mount was evicted. For changes that are only buffered; transactions
+ * check it. */
 NODISCARD int volume_check_loss(struct volume *v);
-/* Ends that state, except for the handles of the files that lost changes. -EOPNOTSUPP without write-back. */
+/* Ends that state, except for the handles of the files that lost changes. -EAGAIN: the session had ended; call it
+ * again after the recovery. */
 NODISCARD int volume_resume(struct volume *v);
 bool volume_has_log(const struct volume *v);
 bool volume_has_logged(struct volume *v, fs_ino ino); /* a change of it is not durable yet */

@@ -83,6 +83,7 @@ NODISCARD int resend_failed(const struct txn *t);
 /* --- route.c --- */
 NODISCARD int route_start(struct volume *v);
 void route_restore(struct volume *v);
+void route_log_eviction(struct volume *v); /* if the mount is evicted */
 /* ROUTE_SEND: send it to the cluster, then call route_end with the client's result. Anything else is the result,
  * as the client would give it. pipelined: the thread may have other transactions in flight. */
 #define ROUTE_SEND 1

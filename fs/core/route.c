@@ -5,7 +5,11 @@
 #include "fs/core/turn.h"
 
 #include "cluster/base/clock.h"
+#include "cluster/base/log.h"
 #include "cluster/base/progress.h"
+#include "cluster/base/proto/delegation.h"
+#include "cluster/client/eviction.h"
+#include "fs/saved/resume.h"
 
 /* A new range costs each busy delegation a request, so the first one is large enough for most work. */
 #define FIRST_RANGE_MOUNTS 8
@@ -31,8 +35,17 @@ void core_note_lost_buffer(struct volume *v)
         writeback_count_lost_buffer(v->core->writeback);
 }
 
+void route_log_eviction(struct volume *v)
+{
+    if (client_is_evicted(v->client))
+        log_event(LOG_ERROR,
+                  "this mount was evicted, and all changes return EIO: stop the programs that now "
+                  "run elsewhere, then run: " WRITEBACK_RESUME_COMMAND " MOUNTPOINT");
+}
+
 void route_restore(struct volume *v)
 {
+    route_log_eviction(v);
     if (v->core->writeback)
         writeback_restore(v->core->writeback);
 }
@@ -82,6 +95,21 @@ static int find_route(struct writeback *wb, struct txn *t, const struct writebac
     return rc && rc != -ERR_IO ? rc : route;   /* a lost log is that write's business */
 }
 
+/* Locks, mount numbers, members, and the questions and answers of reclaim (schema.h). */
+static bool is_housekeeping(struct bytes key)
+{
+    return key.n > 3 &&
+           (key.p[2] == 'L' || (key.p[2] == 'V' && key.p[3] && strchr("mwqba", key.p[3])));
+}
+
+bool volume_is_change(const struct msg_txn *m)
+{
+    for (uint32_t i = 0; i < m->n_writes; i++)
+        if (!is_housekeeping(m->writes[i].key))
+            return !delegation_write(m);
+    return false;
+}
+
 int route_begin(struct volume *v, struct txn *t, bool pipelined)
 {
     if (v->snapshot) {
@@ -91,6 +119,11 @@ int route_begin(struct volume *v, struct txn *t, bool pipelined)
     if (!v->core->writeback || t->snapshot)
         return ROUTE_SEND;
     struct writeback_caller caller = session_caller(v);
+    /* The client refuses only what is sent. The session is read first: the log loses what an evicted one adds. */
+    if (client_is_evicted(v->client) && volume_is_change(&t->m)) {
+        t->undone = true;
+        return -ERR_IO;
+    }
     struct writeback_change change;
     int route;
     caller.pipelined |= pipelined;
@@ -151,15 +184,22 @@ int volume_sync(struct volume *v)
 
 int volume_check_loss(struct volume *v)
 {
-    return v->core->writeback && writeback_is_lost(v->core->writeback) ? -EIO : 0;
+    const bool lost = v->core->writeback && writeback_is_lost(v->core->writeback);
+    return lost || client_is_evicted(v->client) ? -EIO : 0;
 }
 
 int volume_resume(struct volume *v)
 {
-    if (!v->core->writeback)
-        return -EOPNOTSUPP;
-    const struct writeback_caller caller = session_caller(v);
-    int rc = writeback_resume(v->core->writeback, &caller);
+    const uint64_t session = volume_session(v);
+    int rc = client_lift_eviction(v->client);
+    if (rc == -ERR_NO_SESSION) {
+        rc = volume_outcome(v, rc, session);
+        return volume_session(v) != session ? -EAGAIN : rc;
+    }
+    if (rc == 0 && v->core->writeback) {
+        const struct writeback_caller caller = session_caller(v);
+        rc = writeback_resume(v->core->writeback, &caller);
+    }
     return rc ? -err_errno(rc) : 0;
 }
 

@@ -189,6 +189,7 @@ static int session_lost(struct volume *v, uint64_t session)
             pthread_cond_signal(&v->orphans.wake);
             pthread_mutex_unlock(&v->lock);
             write_through_settle(v);
+            route_log_eviction(v);
         }
     }
     thread_pin = pin;

@@ -125,16 +125,24 @@ int vnode_await_usable(struct vnode *vn, const struct inode *n, int flags)
     return rc;
 }
 
-int data_resume(struct volume *v)
+static int resume_after_recovery(struct volume *v)
 {
     g_autoptr(GPtrArray) all = vnodes_all(v);
     int rc = 0;
     for (guint i = 0; i < all->len && rc == 0; i++) /* a recovery must see that the log is lost */
         rc = vnode_await_recovery(all->pdata[i]);
-    if (rc == 0 && volume_has_log(v))
-        rc = volume_resume(v);
+    return rc ? rc : volume_resume(v);
+}
+
+int data_resume(struct volume *v)
+{
+    int rc;
+    do
+        rc = resume_after_recovery(v);
+    while (rc == -EAGAIN);
     if (rc)
         return rc;
+    g_autoptr(GPtrArray) all = vnodes_all(v);
     pthread_mutex_lock(&v->lock);
     marks_resume(volume_marks(v), &v->data->losses);
     pthread_mutex_unlock(&v->lock);

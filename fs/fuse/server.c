@@ -21,6 +21,7 @@
 #include "cluster/base/net/refusal_mark.h"
 #include "cluster/base/text/shorten.h"
 #include "cluster/client/admission.h"
+#include "fs/core/core.h"
 #include "fs/cache/cache.h"
 #include "fs/fuse/embedded.h"
 #include "fs/fuse/handles.h"
@@ -101,6 +102,7 @@ static int start_client(struct server *s, struct errmsg *msg)
     const struct client_options o = {.conf = s->conf,
                                      .name = name,
                                      .on_session_lost = on_session_lost,
+                                     .is_change = volume_is_change,
                                      .listener = cache_listener(d->cache),
                                      .reads_locally = true,
                                      .polls = !s->options.sleeps};

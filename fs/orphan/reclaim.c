@@ -121,7 +121,8 @@ static void bury_ended_members(struct keeper *k)
 {
     uint64_t step_ns = __atomic_load_n(&k->v->orphan->keeper_ns, __ATOMIC_RELAXED);
     GHashTable *others = NULL;
-    if (clock_mono_ns() - k->members_ns < MEMBER_STEPS * step_ns)
+    /* A mount that can delete nothing leaves their orphans to the others. */
+    if (clock_mono_ns() - k->members_ns < MEMBER_STEPS * step_ns || volume_check_loss(k->v))
         return;
     k->members_ns = clock_mono_ns();
     if (other_members(k->v, &others) == 0)
@@ -288,7 +289,9 @@ static int begin_question(struct keeper *k)
     collect(k);
     if (k->asked->len == 0)
         return 0;
-    int rc = other_members(k->v, &others);
+    int rc = volume_check_loss(k->v);
+    if (rc == 0)
+        rc = other_members(k->v, &others);
     if (rc == 0 && g_hash_table_size(others) == 0) {
         g_hash_table_destroy(others);
         reap(k);

@@ -152,7 +152,7 @@ int quota_recount(struct volume *v, struct errmsg *msg)
     struct txn t CLEANUP(txn_finish) = {0};
     txn_get(&t, KEY(key_recount()));
     int rc = volume_run(v, &t);
-    if (rc == 0 && t.reply.n_reads == 1 && t.reply.reads[0].version)
+    if (rc == 0 && t.reply.n_reads == 1 && t.reply.reads[0].version && !volume_check_loss(v))
         rc = recount(v);
     return rc < 0 ? errmsg_set(msg, rc, "count the usage of quotas: %s", g_strerror(-rc)) : 0;
 }

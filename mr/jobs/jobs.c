@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "cluster/base/program.h"
+#include "cluster/client/eviction.h"
 #include "mr/base/escape.h"
 #include "mr/job_acl.h"
 #include "mr/preview.h"
@@ -302,7 +303,8 @@ int jobs_overlay_create(struct volume *v, struct jobs_overlay **ret,
     o->dirs = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
     o->checked = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     int no = make_jobs_dir(o); /* if it is refused, each lookup tries again */
-    if (no < 0 && no != -EROFS && no != -EPERM && no != -ENOSPC && no != -EDQUOT) {
+    if (no < 0 && no != -EROFS && no != -EPERM && no != -ENOSPC && no != -EDQUOT &&
+        !client_is_evicted(volume_client(v))) {
         jobs_overlay_destroy(o);
         return errmsg_set(msg, no, "/jobs: %s", strerror(-no));
     }

@@ -111,6 +111,8 @@ static unsigned message_of(enum kv_command command)
         return MSG_clock_ahead;
     case KV_CMD_LISTENER:
         return MSG_listener;
+    case KV_CMD_EVICTION:
+        return MSG_eviction;
     case KV_CMD_LOSS_REPORT:
         return MSG_loss_report;
     case KV_CMD_DELEGATION_REVOKE:

@@ -95,7 +95,7 @@ bool own_row_known(struct bytes key)
     return key.n >= 3 && get_be16(key.p) == GROUP_SHARD &&
            (key.p[2] == TABLE_CONFIG || key.p[2] == TABLE_PREPARED || key.p[2] == TABLE_DECISION ||
             key.p[2] == TABLE_DELEGATION || key.p[2] == TABLE_LOSS || key.p[2] == TABLE_TIMED_OUT ||
-            key.p[2] == TABLE_RETAINED);
+            key.p[2] == TABLE_RETAINED || key.p[2] == TABLE_EVICTED);
 }
 
 const char *own_row_text(GString *s, struct bytes key, struct bytes value)
@@ -108,5 +108,6 @@ const char *own_row_text(GString *s, struct bytes key, struct bytes value)
            : key.p[2] == TABLE_LOSS       ? event_row(s, "loss", key, value)
            : key.p[2] == TABLE_TIMED_OUT  ? event_row(s, "timed-out", key, value)
            : key.p[2] == TABLE_RETAINED   ? event_row(s, "retained", key, value)
+           : key.p[2] == TABLE_EVICTED    ? event_row(s, "evicted", key, value)
                                           : decision_row(s, key, value);
 }

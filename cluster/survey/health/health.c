@@ -11,6 +11,7 @@
 #include "cluster/survey/health/health_balance.h"
 #include "cluster/survey/health/health_certs.h"
 #include "cluster/survey/health/health_delegation.h"
+#include "cluster/survey/health/health_evicted.h"
 #include "cluster/survey/health/health_heal.h"
 #include "cluster/survey/health/health_jobs.h"
 #include "cluster/survey/health/health_mounts.h"
@@ -313,6 +314,7 @@ static void judge_all(const struct health_view *v, GArray *ret)
     health_scrub(v, ret);
     health_backup(v, ret);
     health_delegation(v, ret);
+    health_evicted(v, ret);
     health_jobs(v, ret);
     health_settings(v, ret);
     health_mounts(v, ret);

@@ -39,6 +39,7 @@ struct health_view {
     uint64_t cert_ends, authority_ends;              /* since 1970; 0: there is none */
     const struct delegation_list *delegations;       /* may be NULL */
     const struct detours *detours;                   /* may be NULL */
+    const struct msg_evicted_list_reply *evicted;    /* may be NULL */
     const struct older_mounts *older_mounts;         /* may be NULL */
     const struct refused_programs *refused_programs; /* may be NULL */
     const struct balance_status *balance;            /* may be NULL */

@@ -6,6 +6,7 @@
 #include "cluster/survey/health/age.h"
 #include "cluster/survey/delegation_list.h"
 #include "cluster/survey/health/finding.h"
+#include "cluster/survey/health/health_evicted.h"
 #include "cluster/survey/records.h"
 
 /* A recall may take a lease (1.2 s) without anything being wrong. */
@@ -77,7 +78,7 @@ static void judge_holder(const struct health_view *v, const struct delegation_ho
                               groups->str, advice[o]);
     findings_add(ret, HEALTH_DEGRADED, "delegation-wait", 0,
                  "others have waited for %u s for files that %s has changed and not written back; "
-                 "%s: raftfsctl session evict %" PRIu64,
+                 "%s: raftfsctl session evict --continue %" PRIu64,
                  h->waited_ms / 1000, mount, outlook, h->client);
 }
 
@@ -93,8 +94,7 @@ static void judge_loss(const struct health_view *v, const struct session_event *
     findings_add(ret, HEALTH_DEGRADED, "possible-loss", 0,
                  "%s may have lost its last second of changes: it crashed or its session ended %s "
                  "ago with write-back in use. Check what ran there. If it refuses changes, run "
-                 "there: setfattr -n raftfs.writeback -v resume MOUNTPOINT. This report ends "
-                 "after a day, or with: "
+                 "there: " RESUME_COMMAND ". This report ends after a day, or with: "
                  "raftfsctl session dismiss",
                  mount, age_text(age_s, age));
 }

@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 #include "cluster/base/clock.h"
+#include "cluster/client/eviction.h"
 #include "cluster/survey/health/health.h"
 #include "fs/data/data.h"
 #include "fs/fuse/base/caller_privilege.h"
@@ -116,6 +117,16 @@ void writeback_status_judge(struct volume *v, const char *mount_point, GArray *f
 {
     g_autofree char *quoted = g_shell_quote(mount_point);
     struct writeback_stats s;
+    if (client_is_evicted(volume_client(v))) {
+        const struct finding evicted = {
+            .how = HEALTH_DOWN,
+            .kind = "evicted",
+            .text = g_strdup_printf("this mount was evicted, and all changes return EIO: stop the "
+                                    "programs that now run elsewhere, then "
+                                    "run: " WRITEBACK_RESUME_COMMAND " %s",
+                                    quoted)};
+        g_array_prepend_val(findings, evicted);
+    }
     /* With a lost log every fsync fails, and its remedy is that of the marks, too. */
     if (!volume_get_writeback(v, &s) || s.lost_changes == 0) {
         judge_marks(v, quoted, findings);
