@@ -114,7 +114,7 @@ lose_log evicted evict a
 loss_is_reported
 
 say "or until its owner resumes it"
-lose_log resumed evict a
+lose_log resumed ctl session evict "$(hostname):$T/a" # one command ends the fence, too
 expect_fail sync a -- "Input/output error"
 resume="setfattr -n raftfs.writeback -v resume"
 grep -qF "$resume '$T/a'" a/.raftfs/health && grep -qF "$resume" a.log || fail "no advice: $(cat a/.raftfs/health)"
