@@ -2,6 +2,7 @@
 #include "cluster/ctl/known_certs.h"
 
 #include "cluster/base/clock.h"
+#include "cluster/ctl/await_applied.h"
 #include "cluster/setup/cluster_cert.h"
 #include "cluster/setup/cluster_files.h"
 #include "cluster/survey/each.h"
@@ -152,7 +153,10 @@ int known_cert_revoke(struct client *c, const struct tls_peer *who, uint64_t dea
 {
     struct enc e CLEANUP(enc_finish) = {0};
     enc_cert_revoke(&e, &(struct msg_cert_revoke){.key = who->key, .name = bytes_str(who->name)});
-    return members_tell(c, MSG_cert_revoke, enc_view(&e), deadline_ns, msg);
+    const int err = members_tell(c, MSG_cert_revoke, enc_view(&e), deadline_ns, msg);
+    if (err == 0)
+        await_applied(c, deadline_ns, "the revocation", "it accepts the key until it has caught up");
+    return err;
 }
 
 int known_cert_retire(const struct known_cert *cert, const char *dir, struct errmsg *msg)
