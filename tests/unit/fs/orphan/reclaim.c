@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What is removed leaves nothing in the store, however many extended attributes it had. */
 #include <stdio.h>
+#include <unistd.h>
 #include "fs/orphan/reclaim.h"
 #include "tests/unit/fs/volume_t.h"
 
@@ -343,6 +344,72 @@ TEST(a_mount_answers_others_while_it_deletes_many_files)
     mount_end(&l.a);
     mount_end(&l.b);
     fake_cluster_destroy(l.k);
+}
+
+/* The first mount has an unlinked file open. Its first block beyond the inode's is a hole. */
+static struct pair pair_with_sparse_orphan(void)
+{
+    struct pair w = pair_with_file(O_RDWR);
+    put_many(w.f, 'd', FS_BLOCK, FS_INODE_STRIPE + FS_BLOCK);
+    T_OK(volume_fsync(w.f));
+    T_OK(volume_unlink(w.b.v, FS_ROOT, "f", &root));
+    T_OK(volume_sync(w.b.v));
+    return w;
+}
+
+TEST(a_hole_of_an_unlinked_file_is_one_while_the_session_lives)
+{
+    struct pair w = pair_with_sparse_orphan();
+    char c = 'x';
+    assert_int_equal(volume_read(w.f, &c, 1, FS_INODE_STRIPE), 1);
+    assert_int_equal(c, 0);
+    assert_int_equal(volume_seek(w.f, 0, SEEK_DATA), FS_INODE_STRIPE + FS_BLOCK);
+    pair_end(&w);
+}
+
+TEST(only_a_hole_of_an_unlinked_file_costs_a_question_about_the_session)
+{
+    struct pair w = pair_with_sparse_orphan();
+    struct volume_file *linked = create_file(w.a.v, "linked", O_RDWR);
+    char c;
+    put(linked, "x", MIB(1));
+    T_OK(volume_fsync(linked));
+    assert_int_equal(volume_read(linked, &c, 1, FS_INODE_STRIPE), 1);
+    assert_int_equal(volume_seek(linked, 0, SEEK_DATA), MIB(1));
+    assert_int_equal(volume_read(w.f, &c, 1, FS_INODE_STRIPE + FS_BLOCK), 1);
+    assert_int_equal(fake_ends_asked(w.a.client), 0);
+    volume_file_close(linked);
+    pair_end(&w);
+}
+
+/* The other mount stops halfway, as between two transactions of reap(). */
+static struct pair pair_with_reclaimed_blocks(void)
+{
+    struct pair w = pair_with_sparse_orphan();
+    struct txn t CLEANUP(txn_finish) = {0};
+    const struct key block =
+        schema_block_key(content_of(w.b.v, w.ino), BLOCKS_WITH_INODE + 1, w.b.v->shards);
+    txn_delete(&t, key_view(&block));
+    T_OK(volume_run(w.b.v, &t));
+    T_OK(volume_sync(w.b.v));
+    fake_expire(w.a.client);
+    return w;
+}
+
+TEST(a_reclaimed_block_is_not_read_as_zeros)
+{
+    struct pair w = pair_with_reclaimed_blocks();
+    char c;
+    assert_int_equal(volume_read(w.f, &c, 1, FS_INODE_STRIPE + FS_BLOCK), -EIO);
+    pair_end(&w);
+}
+
+TEST(a_reclaimed_block_is_not_skipped_as_a_hole)
+{
+    struct pair w = pair_with_reclaimed_blocks();
+    assert_int_equal(volume_seek(w.f, 0, SEEK_DATA), -EIO);
+    assert_int_equal(volume_seek(w.f, FS_INODE_STRIPE + FS_BLOCK, SEEK_HOLE), -EIO);
+    pair_end(&w);
 }
 
 T_MAIN()
