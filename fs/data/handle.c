@@ -26,6 +26,7 @@ struct volume_file *file_create(struct vnode *vn, int flags)
     pthread_mutex_unlock(&vn->v->lock);
     pthread_mutex_lock(&vn->lock);
     file_users_add(&vn->users, flags);
+    vn->writable += (flags & O_ACCMODE) != O_RDONLY;
     f->errors_seen = vn->errors;
     f->errors_synced = vn->errors - vn->unsynced;
     pthread_mutex_unlock(&vn->lock);
@@ -47,6 +48,8 @@ void file_destroy(struct volume_file *f)
     saved_remove(TAKE(f->record));
     vn->users.readers -= (f->flags & O_ACCMODE) != O_WRONLY;
     vn->users.updaters -= f->updater;
+    vn->writable -= (f->flags & O_ACCMODE) != O_RDONLY;
+    vn->capability_removed &= vn->writable > 0;
     bool rewriter = vn->rewriter == f;
     if (rewriter)
         vn->rewriter = NULL;

@@ -45,11 +45,42 @@ int volume_stat(struct volume *v, fs_ino ino, struct volume_attr *ret)
     return rc == -EINTR ? rc : volume_getattr(v, ino, ret);
 }
 
+static bool chown_clears_bits(uint32_t mode)
+{
+    return !S_ISDIR(mode) && ((mode & S_ISUID) || ((mode & S_ISGID) && (mode & S_IXGRP)));
+}
+
+/*
+ * Linux sends a SETATTR without fields for chown(f, -1, -1), which clears setuid and setgid. It sends the same before a
+ * write, for one of two reasons (file_remove_privs):
+ * - The write will clear these bits. Then it does no harm to clear them now, but the writer need not be the owner.
+ * - It has just removed the file's capabilities. A privileged writer keeps the bits.
+ */
+static int set_nothing(struct volume *v, fs_ino ino, const struct volume_caller *who,
+                       struct volume_attr *ret)
+{
+    struct vnode *vn CLEANUP(vnode_put) = vnode_get(v, ino);
+    struct inode n;
+    pthread_mutex_lock(&vn->lock);
+    const bool may_be_write = vn->writable > 0, may_keep_bits = vn->capability_removed;
+    vn->capability_removed = false;
+    pthread_mutex_unlock(&vn->lock);
+    int rc = volume_getattr(v, ino, ret);
+    if (rc || may_keep_bits || !chown_clears_bits(ret->mode))
+        return rc;
+    if (!owner_or_capable(who, ret->uid))
+        return may_be_write || !capabilities_are_known(who) ? 0 : -EPERM;
+    rc = vnode_newest(vn, &n);
+    if (rc == 0)
+        rc = inode_drop_privilege(vn, true);
+    return rc ? rc : volume_getattr(v, ino, ret);
+}
+
 int volume_setattr(struct volume *v, fs_ino ino, const struct volume_caller *who, unsigned which,
                    const struct volume_attr *a, struct volume_attr *ret)
 {
     if (which == 0)
-        return volume_getattr(v, ino, ret);
+        return set_nothing(v, ino, who, ret);
     int rc = inode_setattr(v, ino, (struct setattr){.who = who, .which = which, .a = a}, ret);
     return rc == -ESTALE ? removed_dir_setattr(v, ino, which, a, ret) : rc;
 }

@@ -66,6 +66,9 @@ static int change_capability(struct volume *v, struct txn *t, struct inode *n,
 static int set_capability(struct volume *v, fs_ino ino, const struct bytes *value, int flags)
 {
     struct vnode *vn CLEANUP(vnode_put) = vnode_get(v, ino);
+    pthread_mutex_lock(&vn->lock);
+    vn->capability_removed = !value && vn->writable > 0;
+    pthread_mutex_unlock(&vn->lock);
     int flushed = vnode_flush(vn, FLUSH_BARRIER); /* what was written before does not clear it */
     if (flushed < 0)
         return flushed;
