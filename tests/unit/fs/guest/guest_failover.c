@@ -274,4 +274,25 @@ TEST_WITH(a_rename_that_has_failed_does_not_take_effect_later, set_up, tear_down
     assert_int_equal(k_lookup(&observer.lab, TOP, "f"), f);
 }
 
+static void rival_renames(void)
+{
+    T_OK(volume_rename(observer.m.v, observer.home, "f", observer.home, "g", 0, &root));
+}
+
+TEST_WITH(a_rename_that_was_lost_fails_although_a_rival_has_made_the_same, set_up, tear_down)
+{
+    T_ERRNO(EIO, rename_unanswered(rival_renames));
+}
+
+static void execute_and_remove(void)
+{
+    deliver_delayed();
+    T_OK(volume_unlink(observer.m.v, observer.home, "g", &root));
+}
+
+TEST_WITH(a_rename_that_was_executed_succeeds_although_its_names_have_changed, set_up, tear_down)
+{
+    T_OK(rename_unanswered(execute_and_remove));
+}
+
 T_MAIN()
