@@ -83,7 +83,7 @@ int blank_send(struct client *c, struct client_call *call, uint64_t deadline_ns,
         return 0;
     unsigned status = r == 0 ? call_status(blank) : 0;
     if (r < 0 || blank->reply_type != MSG_txn_reply ||
-        (status != 0 && status != ERR_FAILED && status != ERR_TOO_BIG))
+        (status != 0 && status != ERR_FAILED && status != ERR_TOO_BIG && status != ERR_STALE))
         return r;
     pool_quit(c, call, false);
     call->reply = TAKE(blank->reply);

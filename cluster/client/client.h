@@ -41,6 +41,7 @@
 #include "cluster/base/msg.h"
 
 struct client;
+struct receipt;
 
 /*
  * Promises: a client with a listener may keep what it read. A group promises to tell it before that
@@ -169,6 +170,8 @@ struct txn {
     bool bulk;                /* for a read: a local follower may serve it; cleared if that fails */
     unsigned start_ms;        /* txn_start leaves the sending to txn_wait after so long; 0: 3 s */
     struct promise promise;   /* of all units that were read, and of all rows that were put */
+    struct receipt *receipt;  /* for a write (receipt.h); or NULL */
+    uint64_t batch;           /* for a write: its number among batch_receipts; or 0 */
     struct client_call *call; /* between start and wait */
     struct txn_parts *parts;  /* in its place, for a snapshot's read of several shards */
 };

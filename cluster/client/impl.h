@@ -177,6 +177,7 @@ struct client {
     pthread_t keeper;
     struct client_cancel keeper_cancel;
     volatile struct client_journal *journal; /* or NULL */
+    volatile struct batch_receipts *batches; /* with the journal */
 
     client_admission_fn *on_admission; /* or NULL */
     void *admission_ctx;

@@ -26,6 +26,8 @@ static int take_result(struct client *c, struct txn *t, struct client_call *call
 {
     if (call_status(call) != 0)
         return -ERR_NOT_FOUND;
+    if (!t)
+        return 0;
     buf_unref(t->reply_buf);
     t->reply_buf = buf_ref(call->reply);
     t->promise = (struct promise){0};
@@ -37,10 +39,10 @@ static int take_result(struct client *c, struct txn *t, struct client_call *call
 }
 
 /* 1: the owner has not heard of the time-out yet. */
-static int ask_once(struct client *c, struct txn *t, struct client_cancel *cancel)
+static int ask_once(struct client *c, struct msg_result_get m, struct txn *t,
+                    struct client_cancel *cancel)
 {
     struct client_call *call CLEANUP(call_destroy) = call_create(c, MSG_txn_reply);
-    const struct msg_result_get m = {t->m.client, t->m.seq, shard_of_txn(&t->m)};
 
     call_is_small(call);
     call->answer_max += RESULT_BYTES_MAX;
@@ -60,12 +62,24 @@ static int ask_once(struct client *c, struct txn *t, struct client_cancel *cance
     return call_status(call) == ERR_NOT_FOUND ? -ERR_NOT_FOUND : -ERR_NO_SESSION;
 }
 
-int txn_ask_outcome(struct client *c, struct txn *t, struct client_cancel *cancel)
+/* t gets the reply, or is NULL. */
+static int ask(struct client *c, struct msg_result_get m, struct txn *t,
+               struct client_cancel *cancel)
 {
     int r;
 
     do
-        r = ask_once(c, t, cancel);
+        r = ask_once(c, m, t, cancel);
     while (r > 0 && (r = cancel_sleep(cancel, FENCE_POLL_MS, 0)) == 0);
     return r == 0 || r == -ERR_NOT_FOUND || r == -ERR_CANCELED ? r : -ERR_NO_SESSION;
+}
+
+int txn_ask_outcome(struct client *c, struct txn *t, struct client_cancel *cancel)
+{
+    return ask(c, (struct msg_result_get){t->m.client, t->m.seq, shard_of_txn(&t->m)}, t, cancel);
+}
+
+int receipt_ask_outcome(struct client *c, const struct receipt *r)
+{
+    return ask(c, (struct msg_result_get){r->session, r->seq, r->shard}, NULL, NULL);
 }

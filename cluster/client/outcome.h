@@ -6,6 +6,7 @@
 #pragma once
 
 #include "cluster/client/client.h"
+#include "cluster/client/receipt.h"
 
 /* For a write that has just failed with -ERR_NO_SESSION, and is not `undone`. It waits for group 0
  * and for the group that decides the write. cancel may be NULL.
@@ -15,3 +16,5 @@
  *   -ERR_NO_SESSION   The cluster cannot tell, for example after an eviction.
  *   -ERR_CANCELED */
 NODISCARD int txn_ask_outcome(struct client *c, struct txn *t, struct client_cancel *cancel);
+/* The same for a write that another process has sent under a session that has ended. */
+NODISCARD int receipt_ask_outcome(struct client *c, const struct receipt *r);

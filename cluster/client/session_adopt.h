@@ -9,6 +9,7 @@
 
 #include "cluster/base/err.h"
 #include "cluster/base/limits.h"
+#include "cluster/client/receipt.h"
 
 struct client;
 
@@ -28,6 +29,11 @@ struct client_journal {
  * transaction, when the earlier process can send nothing more and nothing that was promised to it is still used.
  *
  * It waits for the cluster without a limit. Afterwards each earlier write has been applied or never will be, and
- * the session has no write delegations. If the session has ended, that shows as usual (client.h). The journal is
- * borrowed until client_destroy. */
-NODISCARD int client_adopt(struct client *c, struct client_journal *journal);
+ * the session has no write delegations. If the session has ended, that shows as usual (client.h). The journal and
+ * `batches` are borrowed until client_destroy.
+ *
+ * It completes the n receipts of earlier processes: none stays RECEIPT_BATCHED, and one stays RECEIPT_SENT only if the
+ * cluster has forgotten the result. */
+NODISCARD int client_adopt(struct client *c, struct client_journal *journal,
+                           struct batch_receipts *batches, struct receipt *const *receipts,
+                           size_t n);

@@ -155,7 +155,8 @@ int known_cert_revoke(struct client *c, const struct tls_peer *who, uint64_t dea
     enc_cert_revoke(&e, &(struct msg_cert_revoke){.key = who->key, .name = bytes_str(who->name)});
     const int err = members_tell(c, MSG_cert_revoke, enc_view(&e), deadline_ns, msg);
     if (err == 0)
-        await_applied(c, deadline_ns, "the revocation", "it accepts the key until it has caught up");
+        await_applied(c, deadline_ns, "the revocation",
+                      "it accepts the key until it has caught up");
     return err;
 }
 

@@ -159,12 +159,22 @@ int server_create_tables(struct server *s)
     return err_from_errno(no < 0 ? -no : -request_watch_create(&d->watch));
 }
 
+static int adopt_session(const struct daemon *d)
+{
+    struct client_journal *journal = saved_inherit_one(d->saved, SAVED_CLIENT);
+    const GPtrArray *receipts = d->slots ? slots_receipts(d->slots) : &(GPtrArray){0};
+
+    return client_adopt(d->client, journal,
+                        saved_tail(journal, sizeof(*journal), sizeof(struct batch_receipts)),
+                        (struct receipt *const *)receipts->pdata, receipts->len);
+}
+
 static int connect_volume(struct server *s, struct errmsg *msg)
 {
     struct daemon *d = &s->daemon;
 
     await_kernel_caches(s);
-    int r = client_adopt(d->client, saved_inherit_one(d->saved, SAVED_CLIENT));
+    int r = adopt_session(d);
     if (r == 0)
         r = server_reach(s, reach_volume, msg);
     if (r < 0)

@@ -198,6 +198,7 @@ void guest_unref(struct guest *g)
     handles_free(g);
     inodes_free(g);
     op_end(&r);
+    g_free(g->renames);
     g_free((char *)g->rights.directory);
     g_free(g);
 }

@@ -51,7 +51,9 @@ struct guest {
     uint16_t generation; /* the newest that a request had */
     uint16_t epoch;      /* of the binding; 0: there is none */
     struct guest_binding binding;
-    bool wants_states; /* GUEST_WANTS_STATES, in this generation: */
+    uint64_t *renames;  /* NULL, or a ring: the numbers of the last RENAMEs that have succeeded, */
+    uint64_t n_renames; /* of so many */
+    bool wants_states;  /* GUEST_WANTS_STATES, in this generation: */
     uint16_t states_generation;
     uint64_t heard_ns;
     struct guest_rights rights; /* of its first request, for the sweep; owns the directory */
@@ -98,6 +100,7 @@ union op_args { /* the fixed part of a request */
     struct guest_bind_in bind;
     struct guest_settle_in settle;
     struct guest_lease_in lease;
+    struct guest_renamed_in renamed;
 };
 
 /* A request's hold on a file (claims.c). */
@@ -340,6 +343,7 @@ int op_unlink(struct op *r);
 int op_rmdir(struct op *r);
 int op_rename(struct op *r);
 int op_rename2(struct op *r);
+int op_renamed(struct op *r);
 int op_link(struct op *r);
 int op_relink(struct op *r);
 int op_opendir(struct op *r);

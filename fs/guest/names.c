@@ -258,6 +258,34 @@ static void record_move(struct op *r, fs_ino to, fs_ino moved, fs_ino exchanged)
         inode_moved(r->guest, exchanged, &source);
 }
 
+/* Other threads of a mount may go on renaming until it has noticed that a reply is lost. */
+#define RENAMES_KEPT 2048
+
+static void remember_rename(const struct op *r)
+{
+    struct guest *g = r->guest;
+
+    pthread_mutex_lock(&g->all->lock);
+    if (!g->renames)
+        g->renames = g_new(uint64_t, RENAMES_KEPT);
+    g->renames[g->n_renames++ % RENAMES_KEPT] = r->head.unique;
+    pthread_mutex_unlock(&g->all->lock);
+}
+
+/* The mount has raised its generation, so that rename has ended, or will be refused (fence.c). */
+int op_renamed(struct op *r)
+{
+    struct guest *g = r->guest;
+
+    pthread_mutex_lock(&g->all->lock);
+    int rc = g->binding.ticket == r->in.renamed.ticket ? -EIO : -ESTALE;
+    for (uint64_t i = 0; i < MIN(g->n_renames, RENAMES_KEPT); i++)
+        if (g->renames[i] == r->in.renamed.unique)
+            rc = 0;
+    pthread_mutex_unlock(&g->all->lock);
+    return rc;
+}
+
 static int move(struct op *r, uint64_t new_dir, unsigned flags)
 {
     fs_ino to, moved, exchanged = 0;
@@ -277,8 +305,10 @@ static int move(struct op *r, uint64_t new_dir, unsigned flags)
         return rc;
     rc = rename_recorded(r->volume, r->ino, r->name, to, r->other, flags, &r->who,
                          &(struct rename_attempt){0});
-    if (rc == 0)
+    if (rc == 0) {
+        remember_rename(r);
         record_move(r, to, moved, exchanged);
+    }
     links_removal_end(r, &replaced, rc);
     return rc;
 }

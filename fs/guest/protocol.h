@@ -174,6 +174,9 @@ enum guest_opcode {
      * first is the inode that the header names. The others are directories, which the node skips
      * if they would delay the reply. */
     GUEST_LEASE,
+    /* Asks whether a RENAME has succeeded whose reply the mount has missed. In: guest_renamed_in. The reply is empty.
+     * EIO: it has not, as far as the node knows. ESTALE: the node knows nothing of that binding. */
+    GUEST_RENAMED,
 };
 
 struct guest_bind_in {
@@ -188,6 +191,11 @@ struct guest_settle_in {
     struct guest_binding binding;
     uint32_t node;   /* that made it */
     uint32_t retire; /* else it stays valid, and the reply covers only changes that have arrived */
+};
+
+struct guest_renamed_in {
+    uint64_t unique; /* of the RENAME */
+    uint64_t ticket; /* of the binding under which it was sent */
 };
 
 #define GUEST_EVICTIONS_MAX 4096
@@ -325,6 +333,7 @@ static inline bool guest_has_effect(uint32_t opcode, const void *in)
     case GUEST_SETTLE:
     case GUEST_PROGRESS:
     case GUEST_LEASE:
+    case GUEST_RENAMED:
         return false;
     case FUSE_OPEN:
         return get_le32((const uint8_t *)in + offsetof(struct fuse_open_in, flags)) & O_TRUNC;

@@ -68,6 +68,7 @@ static const struct op_kind own_kinds[] = {
     [GUEST_SETTLE - GUEST_WATCH] = {FIXED(settle), "", false, OP_NO_INODE, op_settle},
     [GUEST_PROGRESS - GUEST_WATCH] = {0, "", true, OP_NO_INODE, op_progress},
     [GUEST_LEASE - GUEST_WATCH] = {FIXED(lease), "", true, OP_NO_INODE, op_lease},
+    [GUEST_RENAMED - GUEST_WATCH] = {FIXED(renamed), "", false, OP_NO_INODE, op_renamed},
 };
 
 static const struct op_kind *find_kind(uint32_t opcode)

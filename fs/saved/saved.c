@@ -185,9 +185,14 @@ static struct cell *cell_of(const void *record)
     return (void *)((char *)record - CELL_HEAD);
 }
 
+static unsigned order_of(size_t size)
+{
+    return MAX(g_bit_storage(CELL_HEAD + size - 1), ORDER_MIN);
+}
+
 void *saved_prepare(struct saved *s, size_t size)
 {
-    const unsigned order = MAX(g_bit_storage(CELL_HEAD + size - 1), ORDER_MIN);
+    const unsigned order = order_of(size);
     struct cell *cell = NULL;
 
     ASSERT(order <= ORDER_MAX);
@@ -198,7 +203,7 @@ void *saved_prepare(struct saved *s, size_t size)
     }
     if (!cell) {
         saved_abandon(s);
-        cell = g_malloc(MAX(CELL_HEAD + size, sizeof(*cell)));
+        cell = g_malloc((size_t)1 << order);
         cell->tag = 0;
     }
     cell->size = (uint32_t)size;
@@ -243,6 +248,20 @@ void saved_remove(void *record)
 size_t saved_size(const void *record)
 {
     return cell_of(record)->size;
+}
+
+void *saved_tail(void *record, size_t head, size_t n)
+{
+    struct cell *cell = cell_of(record);
+    void *tail = (char *)record + head;
+
+    if (cell->size < head + n) {
+        ASSERT(order_of(head + n) == order_of(cell->size));
+        memset(tail, 0, n);
+        saved_order();
+        cell->size = (uint32_t)(head + n);
+    }
+    return tail;
 }
 
 GPtrArray *saved_inherit(struct saved *s, unsigned kind)

@@ -32,6 +32,9 @@ void saved_commit(void *record, unsigned kind); /* SAVED_FREE takes that back */
 void *saved_add(struct saved *s, unsigned kind, const void *contents, size_t size); /* both */
 void saved_remove(void *record); /* accepts NULL */
 size_t saved_size(const void *record);
+/* The n bytes that follow the first `head` bytes of a record. If it ends there, they are added as zeros; both together
+ * must fit into the power of two that it takes. */
+void *saved_tail(void *record, size_t head, size_t n);
 
 /* The records of a kind that the file had when it was opened, in no order. Each has at least the size of its
  * struct. Only the first call gets them; the caller owns them and the array. */

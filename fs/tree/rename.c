@@ -6,6 +6,7 @@
  * compares that version and bumps it.
  */
 #include <stdio.h>
+#include "cluster/client/outcome.h"
 #include "fs/tree/remove.h"
 
 struct rename {
@@ -13,7 +14,7 @@ struct rename {
     const struct volume_caller *who;
     const char *from, *to;
     unsigned flags;
-    struct rename_attempt *attempt; /* or NULL */
+    struct receipt *receipt; /* or NULL */
     struct inode from_dir, to_dir;
     struct inode moved, target; /* target.ino 0: the new name is free */
     struct inode whiteout;      /* takes the old name; ino 0: nothing does */
@@ -257,66 +258,32 @@ static unsigned add_quotas(const struct rename *r, struct txn *t)
     return first;
 }
 
-/* Bypasses the cache. *ret is 0 if the name is free. */
-static int read_dentry(struct volume *v, fs_ino dir, const char *name, fs_ino *ret)
+/* The error of a rename whose outcome the cluster cannot tell. It must not take effect after that, and an ended
+ * session is listed until every group rejects its writes. In the current one, client_adopt has fenced those of a
+ * crashed process. It is never EINTR, after which a program would rename again. */
+static int fail_when_fenced(struct volume *v, uint64_t session)
 {
-    struct txn t CLEANUP(txn_finish) = {0};
-    uint32_t type;
-    txn_get(&t, KEY(name_key(v, dir, name)));
-    int rc = volume_run_reads(v, &t);
-    if (rc)
-        return rc;
-    if (t.reply.reads[0].version)
-        return dentry_decode(t.reply.reads[0].value, ret, &type) ? -EIO : 0;
-    *ret = 0;
-    return 0;
-}
-
-static bool took_effect(const struct rename *r)
-{
-    fs_ino from = 0, to = 0;
-    return read_dentry(r->v, r->from_dir.ino, r->from, &from) == 0 &&
-           read_dentry(r->v, r->to_dir.ino, r->to, &to) == 0 &&
-           rename_attempt_took_effect(r->attempt, from, to);
-}
-
-/* An ended session is listed until every group rejects its writes. In the current one, client_adopt has fenced
- * those of a crashed process. */
-static int await_fence(struct volume *v, uint64_t session)
-{
-    int rc = 0;
-    for (unsigned tries = 1; rc == 0 && session != volume_session(v); tries++) {
+    for (unsigned tries = 1; session != volume_session(v); tries++) {
         g_autoptr(GHashTable) live = NULL;
         if (live_sessions(v, &live) == 0 && !g_hash_table_contains(live, &session))
             break;
-        rc = volume_timeout_ms() ? -ETIMEDOUT : volume_backoff(tries);
+        if (volume_timeout_ms() || volume_backoff(tries))
+            break;
     }
-    return rc;
+    return -EIO;
 }
 
-/* Only a failure has to wait for the fence. It is never EINTR, after which a program would rename again. */
-static int find_outcome(const struct rename *r)
-{
-    if (took_effect(r))
-        return 0;
-    return await_fence(r->v, r->attempt->session) == 0 && took_effect(r) ? 0 : -EIO;
-}
-
-/* As volume_run. */
+/* As volume_run, which asks for the outcome only on volumes that recover their sessions. */
 static int commit(const struct rename *r, struct txn *t)
 {
-    if (!r->attempt)
-        return volume_run(r->v, t);
-    rename_attempt_begin(r->attempt, r->moved.ino, r->target.ino, r->flags & RENAME_EXCHANGE,
-                         volume_session(r->v));
-    int rc = volume_run(r->v, t);
-    if (rc > 0)
-        r->attempt->moved = 0;
-    if (rc != -EIO || !r->attempt->moved || t->undone || !t->m.client ||
+    t->receipt = r->receipt;
+    const int rc = volume_run(r->v, t);
+    if (rc != -EIO || !r->receipt || t->undone || !t->m.client ||
         t->m.client == volume_session(r->v))
         return rc;
-    r->attempt->session = t->m.client;
-    return find_outcome(r);
+    if (!r->v->recovers && txn_ask_outcome(r->v->client, t, volume_cancel()) == 0)
+        return 0;
+    return fail_when_fenced(r->v, t->m.client);
 }
 
 /* 0; 1: look again; or an errno. */
@@ -380,14 +347,13 @@ int rename_recorded(struct volume *v, fs_ino from_dir, const char *from, fs_ino 
     const unsigned others = RENAME_NOREPLACE | RENAME_WHITEOUT;
     if ((flags & ~(others | RENAME_EXCHANGE)) || ((flags & RENAME_EXCHANGE) && (flags & others)))
         return -EINVAL;
-    struct rename r = {.v = v, .who = who, .from = from, .to = to, .flags = flags, .attempt = attempt};
-    if (attempt && attempt->moved) {
-        r.from_dir.ino = from_dir;
-        r.to_dir.ino = to_dir;
-        const int outcome = find_outcome(&r);
+    struct receipt *receipt = attempt ? &attempt->receipt : NULL;
+    if (receipt && receipt->state != RECEIPT_NONE) {
+        const int outcome = receipt->state == RECEIPT_DONE ? 0 : fail_when_fenced(v, receipt->session);
         orphans_look(v); /* for a file that it has replaced */
         return outcome;
     }
+    struct rename r = {.v = v, .who = who, .from = from, .to = to, .flags = flags, .receipt = receipt};
     int rc = volume_check_name(from);
     if (rc == 0)
         rc = volume_check_name(to);

@@ -25,8 +25,8 @@ NODISCARD int unnamed_make(struct volume *v, fs_ino dir, const struct volume_cal
 
 /* --- rename.c --- */
 /* volume_rename that records its transaction in *attempt, which starts as zeros. If the session ends before the
- * answer, or *attempt is that of a crashed process, it sends nothing more: the result is 0 if the names show that the
- * rename has replaced a file, and else -EIO. With NULL it is volume_rename. */
+ * answer, or *attempt is that of a crashed process, it sends nothing more: the result is 0 if the cluster knows that
+ * this transaction has succeeded, and else -EIO. With NULL it is volume_rename. */
 NODISCARD int rename_recorded(struct volume *v, fs_ino from_dir, const char *from, fs_ino to_dir,
                               const char *to, unsigned flags, const struct volume_caller *who,
                               struct rename_attempt *attempt);

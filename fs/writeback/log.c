@@ -90,6 +90,11 @@ uint64_t log_append(struct writeback *wb, const struct writeback_change *change)
         g_ptr_array_add(b->records,
                         saved_add(wb->log.saved, SAVED_LOGGED_INODE, &n->ino, sizeof(n->ino)));
     }
+    if (change->t->receipt) {
+        change->t->receipt->seq = b->number;
+        saved_order();
+        change->t->receipt->state = RECEIPT_BATCHED;
+    }
     wb->stats.logged++;
     return b->number;
 }
@@ -377,7 +382,7 @@ static int drop_applied_usage(struct writeback *wb, const struct log_batch *b, s
 
 static int send_batch(struct writeback *wb, struct log_batch *b, uint64_t *ret_time)
 {
-    struct txn t CLEANUP(txn_finish) = {.session = b->session};
+    struct txn t CLEANUP(txn_finish) = {.session = b->session, .batch = b->number};
     t.m = batch_message(b->writes, &t.arena);
     bool again = b->sent && client_session(wb->o.client) == b->session;
     int rc = again ? drop_applied_usage(wb, b, &t.m) : 0;

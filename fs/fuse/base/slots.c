@@ -44,6 +44,8 @@ struct slots {
     struct saved *saved;
     int device;
     GArray *unfinished;
+    GPtrArray *receipts;
+    GSList *given_up;    /* slots that slots_stand_by has answered, whose receipts may be in use */
     size_t queued_bytes; /* by slots_stand_by */
 
     pthread_mutex_t lock; /* guards what follows */
@@ -81,7 +83,7 @@ static size_t record_size(const struct fuse_in_header *h)
     return is_rename(h) ? (n + 7) / 8 * 8 + sizeof(struct rename_attempt) : n;
 }
 
-/* NULL also for a rename that was inherited in its buffer. */
+/* NULL also for a rename that was inherited in its buffer, or from a release with another tail. */
 static struct rename_attempt *attempt_of(struct saved_request *record)
 {
     const size_t size = record_size(header_of(record));
@@ -260,7 +262,8 @@ struct fuse_in_header *slot_start(struct slot *slot)
         log_event(LOG_ERROR, "a request that keeps crashing raftfs gets EIO: opcode=%u process=%u",
                   h->opcode, h->pid);
     const struct rename_attempt *attempt = attempt_of(slot->record);
-    if (is_fatal || (slot->repeated && !is_repeatable(h) && !(attempt && attempt->moved))) {
+    const bool has_outcome = attempt && rename_attempt_may_have_effect(attempt);
+    if (is_fatal || (slot->repeated && !is_repeatable(h) && !has_outcome)) {
         (void)reply(s, h->unique, EIO);
         return NULL;
     }
@@ -468,6 +471,8 @@ void slots_stand_by(struct slots *s, uint64_t waited_ns)
         g_queue_unlink(&s->queued, l);
         if (slot->record->owes_unlock)
             queue_overdue(s, slot);
+        else if (slot->repeated && attempt_of(slot->record))
+            s->given_up = g_slist_prepend(s->given_up, slot);
         else
             slot_destroy(slot);
     }
@@ -544,6 +549,7 @@ struct slots *slots_create(struct saved *saved, int device)
     *s = (struct slots){.saved = saved,
                         .device = device,
                         .unfinished = g_array_new(FALSE, FALSE, sizeof(struct unfinished_request)),
+                        .receipts = g_ptr_array_new(),
                         .lock = PTHREAD_MUTEX_INITIALIZER,
                         .changed = PTHREAD_COND_INITIALIZER,
                         .spare = g_ptr_array_new_with_free_func(saved_remove)};
@@ -559,6 +565,8 @@ struct slots *slots_create(struct saved *saved, int device)
         const struct unfinished_request request = describe(header_of(record));
         if (record->started)
             g_array_append_val(s->unfinished, request);
+        if (record->started && attempt_of(record))
+            g_ptr_array_add(s->receipts, &attempt_of(record)->receipt);
         if (record->owes_unlock && is_answered(s, header_of(record)))
             queue_overdue(s, slot_create(s, record));
         else
@@ -572,12 +580,20 @@ const GArray *slots_unfinished(const struct slots *s)
     return s->unfinished;
 }
 
+const GPtrArray *slots_receipts(const struct slots *s)
+{
+    return s->receipts;
+}
+
 void slots_destroy(struct slots *s)
 {
     if (!s)
         return;
     for (const GList *l; (l = g_queue_pop_head_link(&s->queued));)
         slot_destroy(l->data);
+    for (; s->given_up; s->given_up = g_slist_delete_link(s->given_up, s->given_up))
+        slot_destroy(s->given_up->data);
+    g_ptr_array_unref(s->receipts);
     g_ptr_array_unref(s->spare);
     g_array_unref(s->unfinished);
     g_slist_free(s->overdue);

@@ -31,6 +31,8 @@ struct unfinished_request {
     uint64_t handle; /* of these two */
 };
 const GArray *slots_unfinished(const struct slots *s);
+/* The struct receipt of each rename among those, for client_adopt. Valid until the first slot_start. */
+const GPtrArray *slots_receipts(const struct slots *s);
 
 /* The next request, inherited ones first. 0, or the negative errno of read(2); it blocks if the device does. */
 NODISCARD int slots_read(struct slots *s, struct slot **ret);

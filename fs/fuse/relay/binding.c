@@ -12,6 +12,7 @@
 #include "cluster/base/log.h"
 #include "cluster/base/thread.h"
 #include "fs/fuse/relay/failover_impl.h"
+#include "fs/saved/rename_attempt.h"
 
 #define RESOLVE_MS 500 /* the watcher has to notice soon that the node stops */
 
@@ -301,6 +302,8 @@ static int ask_change(struct relay_nodes *n, struct relay_ask *a, uint32_t node,
     }
     if (r == 0) {
         b->in_flight++;
+        if (a->attempt)
+            a->attempt->guest.ticket = b->record->ticket;
         save(b);
     }
     pthread_mutex_unlock(&n->lock);
@@ -309,6 +312,8 @@ static int ask_change(struct relay_nodes *n, struct relay_ask *a, uint32_t node,
     guest_set_epoch(request, epoch);
     r = relay_ask_node(n, a, node, &reply, &answer);
     const int error = r == 0 ? relay_error_of(answer) : r == -ERR_BUSY ? EAGAIN : EIO;
+    if (a->attempt && error && error != EIO && error != EINTR) /* it has changed nothing */
+        a->attempt->guest.ticket = 0;
     pthread_mutex_lock(&n->lock);
     if (epoch == b->record->epoch)
         note_change(b, request, error, answer);

@@ -96,10 +96,15 @@ static const char *old_name(const struct relay_call *c)
                                                         : sizeof(struct fuse_rename_in));
 }
 
+static bool is_exchange(const struct relay_call *c)
+{
+    return c->head.opcode == FUSE_RENAME2 && (c->in.rename.flags & RENAME_EXCHANGE);
+}
+
 static int prepare_rename(const struct relay_call *c, struct rename_attempt *attempt,
                           struct recent_name *ret_removed)
 {
-    const bool exchange = c->head.opcode == FUSE_RENAME2 && (c->in.rename.flags & RENAME_EXCHANGE);
+    const bool exchange = is_exchange(c);
     const char *name = old_name(c);
     struct recent_name source = {0}, target = {0};
     int r = resolve(c, c->head.nodeid, name, &source);
@@ -112,7 +117,8 @@ static int prepare_rename(const struct relay_call *c, struct rename_attempt *att
         r = prepare_name(c, target.ino, true);
     if (r || target.ino == source.ino)
         return r;
-    rename_attempt_begin(attempt, source.ino, target.ino, exchange, 0);
+    attempt->guest.source = source.ino;
+    attempt->guest.target = target.ino;
     if (!exchange)
         *ret_removed = target;
     return 0;
@@ -132,28 +138,50 @@ static bool look_up(const struct relay_call *c, uint64_t dir, const char *name, 
     return true;
 }
 
-static bool took_effect(const struct relay_call *c, const struct rename_attempt *attempt)
+static bool names_have_moved(const struct relay_call *c, const struct rename_attempt *a)
 {
     const char *name = old_name(c);
     uint64_t from, to;
 
     return look_up(c, c->head.nodeid, name, &from) &&
-           look_up(c, c->in.rename.newdir, name + strlen(name) + 1, &to) &&
-           rename_attempt_took_effect(attempt, from, to);
+           look_up(c, c->in.rename.newdir, name + strlen(name) + 1, &to) && to == a->guest.source &&
+           (is_exchange(c) ? from == a->guest.target : from != a->guest.source);
 }
 
-/* Answers in place of the node. Only a failure has to wait until the rename can no longer be stored. */
+/* For when only the names are left, which do not show who has renamed. That is good enough for a file that was saved
+ * over another, but not for one that programs claim by renaming it to a free name. Only a failure has to wait until
+ * the rename can no longer be stored. */
+static bool seems_done(const struct relay_call *c, const struct rename_attempt *a)
+{
+    if (!a->guest.target)
+        return false;
+    if (names_have_moved(c, a))
+        return true;
+    pthread_mutex_unlock(&c->u->lock);
+    const int r = relay_nodes_settle(c->u->nodes, c->ask->cancel);
+    pthread_mutex_lock(&c->u->lock);
+    return r == 0 && names_have_moved(c, a);
+}
+
+static bool is_done(const struct relay_call *c, const struct rename_attempt *a)
+{
+    const struct guest_renamed_in in = {c->head.unique, a->guest.ticket};
+    struct enc out CLEANUP(enc_finish) = {0};
+
+    pthread_mutex_unlock(&c->u->lock);
+    const int r = relay_nodes_query(c->u->nodes, GUEST_RENAMED, bytes_of(&in, sizeof(in)),
+                                    c->ask->cancel, &out);
+    pthread_mutex_lock(&c->u->lock);
+    return r == ESTALE || r == ENOSYS ? seems_done(c, a) : r == 0;
+}
+
+/* Answers in place of the node. */
 static int find_outcome(struct relay_call *c, const struct rename_attempt *attempt)
 {
     const struct fuse_out_header out = {.len = sizeof(out), .unique = c->head.unique};
 
-    if (!took_effect(c, attempt)) {
-        pthread_mutex_unlock(&c->u->lock);
-        const int r = relay_nodes_settle(c->u->nodes, c->ask->cancel);
-        pthread_mutex_lock(&c->u->lock);
-        if (r < 0 || !took_effect(c, attempt))
-            return -ERR_CLOSED;
-    }
+    if (!is_done(c, attempt))
+        return -ERR_CLOSED;
     c->reply = buf_copy(bytes_of(&out, sizeof(out)));
     c->answer = buf_bytes(c->reply);
     return 0;
@@ -162,20 +190,24 @@ static int find_outcome(struct relay_call *c, const struct rename_attempt *attem
 int renames_send(struct relay_call *c)
 {
     struct recent_name removed = {0};
-    struct rename_attempt unsaved = {0}, *attempt = c->ask->attempt ?: &unsaved;
+    struct rename_attempt unsaved = {0}, *const saved = c->ask->attempt;
+    struct rename_attempt *attempt = saved ?: &unsaved;
+    const bool is_rename = c->head.opcode == FUSE_RENAME || c->head.opcode == FUSE_RENAME2;
     int r;
 
-    if (attempt->moved) /* by a process that has crashed */
+    if (attempt->guest.ticket) /* by a process that has crashed */
         return find_outcome(c, attempt);
     if (c->head.opcode == FUSE_UNLINK)
         r = resolve(c, c->head.nodeid, (const char *)relay_call_arguments(c), &removed);
-    else if (c->head.opcode == FUSE_RENAME || c->head.opcode == FUSE_RENAME2)
+    else if (is_rename)
         r = prepare_rename(c, attempt, &removed);
     else
         r = prepare_link(c);
+    c->ask->attempt = is_rename ? attempt : NULL;
     if (r == 0)
         r = relay_call_send(c);
-    if (r == -ERR_CLOSED && attempt->moved)
+    c->ask->attempt = saved;
+    if (r == -ERR_CLOSED && attempt->guest.ticket)
         r = find_outcome(c, attempt);
     if (r == 0 && !c->error && removed.nlink == 1)
         relay_handles_unlinked(c->u, removed.ino);

@@ -321,48 +321,41 @@ static void expire(void *client)
     fake_expire(client);
 }
 
+static void time_out(void *client)
+{
+    fake_time_out(client);
+}
+
 TEST(a_rename_succeeds_if_only_its_answer_is_lost_with_the_session)
 {
     SKIP_WITH_WRITEBACK("the fault must hit the rename, not a batch");
     struct pair w = pair_with_file(O_RDONLY);
-    make_file(w.a.v, FS_ROOT, "g");
-    fake_after_write_by(w.a.client, pthread_self(), expire, w.a.client);
+    fake_after_write_by(w.a.client, pthread_self(), time_out, w.a.client);
     fake_fail_answer(w.a.client, 1, -ERR_NO_SESSION);
-    T_OK(rename_f(&w, 0, &(struct rename_attempt){0}));
+    T_OK(rename_f(&w, RENAME_NOREPLACE, &(struct rename_attempt){0}));
     assert_string_equal(names_in(w.a.v, FS_ROOT), "g");
     pair_end(&w);
 }
 
-TEST(a_rename_to_a_free_name_without_an_answer_fails_because_a_rival_may_have_won)
+TEST(a_rename_whose_result_is_forgotten_fails_because_a_rival_may_have_won)
 {
     SKIP_WITH_WRITEBACK("the fault must hit the rename, not a batch");
     struct pair w = pair_with_file(O_RDONLY);
+    make_file(w.a.v, FS_ROOT, "g");
     fake_after_write_by(w.a.client, pthread_self(), expire, w.a.client);
     fake_fail_answer(w.a.client, 1, -ERR_NO_SESSION);
-    T_ERRNO(EIO, rename_f(&w, RENAME_NOREPLACE, &(struct rename_attempt){0}));
+    T_ERRNO(EIO, rename_f(&w, 0, &(struct rename_attempt){0}));
     pair_end(&w);
 }
 
-TEST(an_inherited_exchange_succeeds_and_is_not_repeated)
+TEST(an_inherited_rename_has_the_result_of_its_receipt_and_is_not_repeated)
 {
     struct pair w = pair_with_file(O_RDONLY);
-    struct rename_attempt attempt = {0};
-    make_file(w.a.v, FS_ROOT, "g");
-    T_OK(rename_f(&w, RENAME_EXCHANGE, &attempt));
-    T_OK(rename_f(&w, RENAME_EXCHANGE, &attempt));
-    assert_int_equal(find(w.b.v, FS_ROOT, "g"), w.ino);
-    pair_end(&w);
-}
-
-TEST(an_inherited_rename_without_effect_fails_even_if_the_new_name_is_a_link)
-{
-    struct pair w = pair_with_file(O_RDONLY);
-    struct rename_attempt attempt = {.moved = w.ino, .session = volume_session(w.a.v)};
-    fake_expire(w.a.client);
-    make_dir(w.a.v, FS_ROOT, "d");
+    struct rename_attempt attempt = {.receipt = {volume_session(w.a.v), .state = RECEIPT_SENT}};
     T_ERRNO(EIO, rename_f(&w, 0, &attempt));
-    T_OK(volume_link(w.b.v, w.ino, FS_ROOT, "g", &root, &(struct volume_attr){0}));
-    T_ERRNO(EIO, rename_f(&w, 0, &attempt));
+    attempt.receipt.state = RECEIPT_DONE;
+    T_OK(rename_f(&w, 0, &attempt));
+    assert_string_equal(names_in(w.b.v, FS_ROOT), "f");
     pair_end(&w);
 }
 

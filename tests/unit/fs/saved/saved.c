@@ -92,6 +92,19 @@ TEST(a_kill_at_any_moment_leaves_only_whole_records)
     close(fd);
 }
 
+TEST(a_tail_is_added_as_zeros_and_then_kept)
+{
+    const int fd = memfd_create("state", 0);
+    for (uint64_t process = 0; process < 2; process++) {
+        struct saved *s = open_state(fd);
+        struct client_journal *record = saved_inherit_one(s, SAVED_CLIENT);
+        uint64_t *tail = saved_tail(record, sizeof(*record), sizeof(*tail));
+        assert_int_equal((*tail)++, process);
+        saved_close(s);
+    }
+    close(fd);
+}
+
 TEST(removed_records_give_their_memory_back)
 {
     const int fd = memfd_create("state", 0);
