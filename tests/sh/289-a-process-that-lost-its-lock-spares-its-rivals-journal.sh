@@ -69,8 +69,10 @@ def locker():
         error = in_thread(*call)
         assert error and error.errno == errno.EIO, (call, error)
     assert os.read(data, 1) == b""
-    os.write(os.open("log", os.O_WRONLY | os.O_CREAT | os.O_APPEND), b"an append works\n")
-    subprocess.run("echo another process works >other", shell=True, check=True)
+    error = in_thread(os.write, os.open("data", os.O_WRONLY | os.O_APPEND), b"x")
+    assert error and error.errno == errno.EIO, f"an append gives {error}"
+    child = subprocess.run("echo x >other", shell=True, capture_output=True, text=True)
+    assert "Input/output error" in child.stderr, child
     with contextlib.suppress(OSError):
         os.close(lock)
     assert any(not in_thread(os.unlink, "data") for _ in range(100)), "the fence outlasts the close"

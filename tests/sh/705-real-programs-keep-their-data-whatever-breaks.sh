@@ -27,9 +27,9 @@ PATH=$PATH:/usr/sbin:$bin/../redis/usr/bin:$top/build/redis/usr/bin
 ! runs ext4 || [ -w /dev/loop-control ] || skip "no loop devices"
 
 seed=$RAFTFS_SEED
-# The short form gives each lane each of six quick faults.
-[ -n "${RAFTFS_FAULTS:-}" ] || : "${RAFTFS_KINDS=$(by_tier crash,evict-rival,signals,shard-move,kill-job,cancel-query '')}"
-: "${RAFTFS_FAULTS:=$(by_tier 18 200)}" "${RAFTFS_MOUNTS:=ordinary,writeback,guest}"
+# The short form gives each lane each of seven quick faults.
+[ -n "${RAFTFS_FAULTS:-}" ] || : "${RAFTFS_KINDS=$(by_tier crash,evict-rival,signals,shard-move,kill-job,cancel-query,takeover '')}"
+: "${RAFTFS_FAULTS:=$(by_tier 21 200)}" "${RAFTFS_MOUNTS:=ordinary,writeback,guest}"
 export RAFTFS_KINDS
 say "replay: RAFTFS_SEED=$seed RAFTFS_FAULTS=$RAFTFS_FAULTS RAFTFS_MOUNTS='$RAFTFS_MOUNTS'" \
     "RAFTFS_KINDS='${RAFTFS_KINDS:-}' RAFTFS_PROGRAMS='${RAFTFS_PROGRAMS:-}' RAFTFS_MBIT=${RAFTFS_MBIT:-} sh $0"

@@ -13,6 +13,7 @@ import time
 import locked_job
 import service
 import slow_parts
+import takeover
 from cluster import HERE, output_of, run
 from faults import MIB, resize
 from lane import within
@@ -23,7 +24,7 @@ from report import PATIENCE, eventually, require
 WEIGHTS = {"crash": 14, "restart": 3, "remount": 2, "evict": 8, "evict-rival": 6, "timeout": 2, "timeout-rival": 1,
            "lost-answers": 4, "rival": 1, "node": 3, "all-nodes": 1, "failover": 5, "signals": 6, "shard-move": 4,
            "full-disk": 2, "quota": 3, "slow-link": 2, "slow-disk": 2, "flapping-link": 1, "flapping-disk": 1,
-           "kill-job": 4, "cancel-query": 3}
+           "kill-job": 4, "cancel-query": 3, "takeover": 2, "timeout-takeover": 1}
 # For these faults raftfs(7) names neither a loss nor an error.
 HARMLESS = {"guest": {"restart", "rival", "node", "signals", "shard-move", "kill-job", "cancel-query",
                       "slow-link", "slow-disk", "flapping-link", "flapping-disk"}}
@@ -201,6 +202,36 @@ class Injector:
         else:
             self.await_timeout(sessions)
         output_of("ip", "link", "set", *link, "up")
+
+    def has_resumed(self):
+        """A mount that refuses all changes would hide a missing fence."""
+        if self.mount.has_lost_log():
+            run("setfattr", "-n", "raftfs.writeback", "-v", "resume", self.mount.point)
+        return run("dd", "if=/dev/zero", f"of={self.mount.top}/probe", "count=1", "conv=fsync").returncode == 0
+
+    @contextlib.contextmanager
+    def cut_off(self, evicts):
+        sessions, link = eventually(self.own_sessions), ("dev", self.lane.name)
+        output_of("ip", "link", "set", *link, "down")
+        try:
+            if evicts:
+                self.end_sessions(sessions)
+            yield
+        finally:
+            output_of("ip", "link", "set", *link, "up")
+        eventually(lambda: require(self.has_resumed(), "the mount does not return"))
+
+    def takeover(self, evicts=True):
+        for s in self.services_of("postgres"):
+            service.stop([s])
+            try:
+                takeover.fail_over(s.data, f"{self.lane.other.top}/{s.directory}", s.home, self.cut_off(evicts))
+            except Wrong as e:
+                s.wrong = str(e)
+            s.start()
+
+    def timeout_takeover(self):
+        self.takeover(evicts=False)
 
     def signals(self):
         """Two nodes hang, and then only one, so that its groups fail over. Meanwhile programs get a signal that they handle."""
