@@ -50,6 +50,7 @@ struct daemon {
     struct kcache *kcache;
     struct node_ids *nodes;
     struct lock_owners *lock_owners;
+    struct lock_fence *fence;
     struct unlock_barrier *barrier;
     struct threads *threads;
     struct fuse_session *session;
@@ -64,6 +65,10 @@ struct daemon {
     uint64_t asked;   /* atomic: requests of the kernel */
     unsigned running; /* atomic: of these, without an answer yet */
 };
+
+/* --- lost_locks.c --- */
+
+struct lock_fence *lost_locks_create(struct daemon *d); /* after d->lock_owners */
 
 /* --- request.c --- */
 

@@ -97,6 +97,15 @@ struct handle *handle_ref(const struct fuse_file_info *fi)
     return h;
 }
 
+bool handle_is_writable(uint64_t number)
+{
+    pthread_mutex_lock(&lock);
+    const struct handle *h = g_hash_table_lookup(handles, &number);
+    const bool is = h && (h->record->flags & O_ACCMODE) != O_RDONLY;
+    pthread_mutex_unlock(&lock);
+    return is;
+}
+
 void handle_unref(struct handle *h)
 {
     if (!h)

@@ -43,5 +43,6 @@ void handle_release(struct handle *h);
 /* For the length of one operation. NULL for a FLUSH or RELEASE that is repeated after a restart. After request_begin it
  * may be NULL for any request, because an early reply lets the kernel release the handle. */
 struct handle *handle_ref(const struct fuse_file_info *fi);
-void handle_unref(struct handle *h); /* accepts NULL */
+bool handle_is_writable(uint64_t number); /* false if there is none */
+void handle_unref(struct handle *h);      /* accepts NULL */
 DEFINE_CLEANUP(struct handle *, handle_unref)

@@ -25,8 +25,8 @@ bool mount_covers(const char *dir, const char *path)
     return strncmp(path, dir, n) == 0 && (path[n] == '/' || path[n] == '\0');
 }
 
-/* Of the mounts at `path`, or (below) of those that it may lie on, the one on top: is it a raftfs? */
-static bool is_raftfs(const char *path, bool below)
+/* Of the mounts at `path`, or (below) of those that it may lie on, the device of the one on top. 0: it is no raftfs. */
+static dev_t raftfs_device(const char *path, bool below)
 {
     struct libmnt_table *table = mnt_new_table_from_file("/proc/self/mountinfo");
     struct libmnt_iter *it = mnt_new_iter(MNT_ITER_BACKWARD); /* a later one is on top */
@@ -35,10 +35,20 @@ static bool is_raftfs(const char *path, bool below)
     while (!top && table && it && mnt_table_next_fs(table, it, &fs) == 0)
         if (below ? mount_covers(mnt_fs_get_target(fs), path) : mnt_fs_streq_target(fs, path))
             top = fs;
-    const bool found = top && mnt_fs_match_fstype(top, "fuse.raftfs");
+    const dev_t found = top && mnt_fs_match_fstype(top, "fuse.raftfs") ? mnt_fs_get_devno(top) : 0;
     mnt_free_iter(it);
     mnt_unref_table(table);
     return found;
+}
+
+static bool is_raftfs(const char *path, bool below)
+{
+    return raftfs_device(path, below) != 0;
+}
+
+dev_t mount_device(const char *at)
+{
+    return raftfs_device(at, false);
 }
 
 /* As root by a system call, else by fusermount3, which may unmount what its user mounted. */

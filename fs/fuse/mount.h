@@ -6,6 +6,7 @@
  */
 #pragma once
 
+#include <sys/types.h>
 #include "cluster/base/err.h"
 
 /* The path as the mount table would have it, without a request to what is mounted there; g_free. NULL, with
@@ -18,6 +19,7 @@ NODISCARD int mount_point_prepare(const char *path, char **ret, struct errmsg *m
 bool mount_covers(const char *dir, const char *path);
 /* Refuses a data directory below the mount point or on a raftfs: it would wait for itself. */
 NODISCARD int mount_check_data_dir(const char *mount_point, const char *data, struct errmsg *msg);
+dev_t mount_device(const char *at); /* of the raftfs there; 0: there is none. It sends no request. */
 /* Gives a mount these flags (MS_* of mount(2)) and no others. Only root may. */
 NODISCARD int mount_set_flags(const char *at, unsigned long flags, struct errmsg *msg);
 /* `mount -o remount`: the same to a raftfs that another process serves. */

@@ -226,11 +226,13 @@ void request_begin(struct request *r, fuse_req_t req)
     heap_trim_note(&r->d->watch->trim, r->d->watch->running->len);
     pthread_mutex_unlock(&r->d->watch->lock);
     fuse_req_interrupt_func(req, on_interrupt, r);
+    if (r->kind == REQUEST_FLUSHES)
+        lock_fence_observe(r->d->fence, channel_request(), channel_request() + 1, 0);
 }
 
 static int check_fence(const struct request *r)
 {
-    return lock_owners_check(r->d->lock_owners, r->who.pid, thread_is_of_process);
+    return lock_fence_check(r->d->fence, channel_request(), channel_request() + 1, NULL);
 }
 
 static bool passes_fence(void *request)
@@ -244,7 +246,8 @@ bool request_begin_change(struct request *r, fuse_req_t req)
     static _Thread_local struct session_pin pin;
 
     request_begin(r, req);
-    if (!channel_may_be_fenced() || synth_is(r->node) || lock_owners_is_empty(r->d->lock_owners))
+    if (!channel_may_be_fenced() || synth_is(r->node) ||
+        (lock_owners_is_empty(r->d->lock_owners) && lock_fence_is_idle(r->d->fence)))
         return true;
     const uint64_t session = volume_session(r->d->volume);
     const int err = check_fence(r);
@@ -351,6 +354,7 @@ bool request_end(struct request *r)
 void request_error(struct request *r, int err)
 {
     ASSERT(err <= 0);
+    lock_fence_observe(r->d->fence, channel_request(), channel_request() + 1, -err);
     if (request_end(r))
         (void)fuse_reply_err(r->req, -err);
 }

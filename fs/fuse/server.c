@@ -23,6 +23,8 @@
 #include "cluster/client/admission.h"
 #include "fs/core/core.h"
 #include "fs/cache/cache.h"
+#include "fs/fuse/base/lock_fence.h"
+#include "fs/fuse/base/process_view.h"
 #include "fs/fuse/embedded.h"
 #include "fs/fuse/handles.h"
 #include "fs/fuse/libfuse_log.h"
@@ -352,8 +354,12 @@ static int start(struct server *s, struct errmsg *msg)
         return r;
     s->record = saved_inherit_one(d->saved, SAVED_SERVER);
     r = s->takes_over ? take_over(s, msg) : start_first(s, msg);
-    if (r == 0)
-        r = s->kind->prepare(s, msg);
+    if (r < 0)
+        return r;
+    process_view_set_device(mount_device(d->mount_point));
+    if (d->lock_owners) /* a guest's relay has its own */
+        d->fence = lost_locks_create(d);
+    r = s->kind->prepare(s, msg);
     return r < 0 ? r : quiesce_create(d->slots, &s->kind->quiesce, s, &s->quiesce);
 }
 
@@ -402,6 +408,7 @@ static void stop(struct server *s)
     node_ids_destroy(d->nodes);
     threads_destroy(d->threads);
     barrier_destroy(d->barrier);
+    lock_fence_destroy(d->fence);
     lock_owners_destroy(d->lock_owners);
     client_destroy(d->client);
     mounted_backup_close(s->backup);

@@ -121,6 +121,7 @@ static void update(struct owner *w, const struct saved_lock_owner *new)
     w->closed_ns = 0;
     w->ends = false;
     if (new->exclusive) {
+        saved_set_lock_time(w->record, sizeof(*new), clock_boot_ns());
         w->record->pid = new->pid;
         w->record->exclusive = true;
     }
@@ -146,8 +147,13 @@ bool lock_owners_set(struct lock_owners *o, fs_ino ino, const struct volume_lock
     }
     (void)forget(o, &(struct owner){.ino = ino, .id = new.id, .flock = new.flock}, 0);
     bool fits = o->owners->len < o->max;
-    if (handle && fits)
-        add(o, saved_add(o->saved, SAVED_LOCK_OWNER, &new, sizeof(new)));
+    if (handle && fits) {
+        const struct {
+            struct saved_lock_owner owner;
+            struct saved_lock_time time;
+        } record = {new, {clock_boot_ns()}};
+        add(o, saved_add(o->saved, SAVED_LOCK_OWNER, &record, sizeof(record)));
+    }
     pthread_mutex_unlock(&o->lock);
     return fits;
 }
@@ -249,64 +255,46 @@ bool lock_owners_is_empty(struct lock_owners *o)
     return is_empty;
 }
 
-struct writer {
-    fs_ino ino;
-    uint32_t pid, releases;
-};
-
 static GArray *list_writers(struct lock_owners *o)
 {
-    GArray *writers = g_array_new(FALSE, FALSE, sizeof(struct writer));
+    GArray *writers = g_array_new(FALSE, FALSE, sizeof(struct lost_lock));
     const struct owner *w;
 
     pthread_mutex_lock(&o->lock);
-    for (guint i = 0; (w = owner_at(o, i)); i++)
-        if (w->record && w->record->exclusive)
-            g_array_append_val(writers,
-                               ((struct writer){w->ino, w->record->pid, *releases_of(o, w->ino)}));
+    for (guint i = 0; (w = owner_at(o, i)); i++) {
+        if (!w->record || !w->record->exclusive)
+            continue;
+        const struct lost_lock lock = {.ino = w->ino,
+                                       .handle = w->handle,
+                                       .locked_ns = saved_lock_time(w->record, sizeof(*w->record)),
+                                       .locker = w->record->pid};
+        g_array_append_val(writers, lock);
+    }
     pthread_mutex_unlock(&o->lock);
     return writers;
 }
 
-/* 1: a file was released, so check again. Files are suspended or lost before the volume has its next session. */
-static int check_writers(struct lock_owners *o, uint32_t thread, lock_owners_match_fn *is_of,
-                         uint64_t *until_ns)
+/* Files are suspended or lost before the volume has its next session, and lost before their suspension ends. */
+void lock_owners_list_lost(struct lock_owners *o, GArray *ret)
 {
     const uint64_t session = volume_session(o->volume);
-    bool is_sound = true;
+    const guint before = ret->len;
 
     if (session == o->sound_session)
-        return 0;
+        return;
     g_autoptr(GArray) writers = list_writers(o);
     for (guint i = 0; i < writers->len; i++) {
-        const struct writer *w = &g_array_index(writers, struct writer, i);
-        struct vnode *vn CLEANUP(vnode_put) = vnode_find(o->volume, w->ino);
-        if (!vn || vn->never_linked ||
-            !(vn->suspended || __atomic_load_n(&vn->lost, __ATOMIC_RELAXED)))
+        struct lost_lock *lock = &g_array_index(writers, struct lost_lock, i);
+        struct vnode *vn CLEANUP(vnode_put) = vnode_find(o->volume, lock->ino);
+        if (!vn || vn->never_linked)
             continue;
-        is_sound = false;
-        if (!is_of(thread, w->pid))
-            continue;
-        const int rc = vnode_await_recovery(vn);
-        if (rc)
-            return rc;
-        if (__atomic_load_n(&vn->lost, __ATOMIC_RELAXED))
-            return release_awaited(o, w->ino, w->releases, until_ns) ? 1 : -EIO;
+        const bool is_suspended = vn->suspended;
+        lock->is_in_doubt = !__atomic_load_n(&vn->lost, __ATOMIC_ACQUIRE);
+        if (is_suspended || !lock->is_in_doubt)
+            g_array_append_val(ret, *lock);
     }
-    if (is_sound)
+    if (ret->len == before)
         o->sound_session = session;
-    return 0;
-}
-
-int lock_owners_check(struct lock_owners *o, uint32_t thread, lock_owners_match_fn *is_of)
-{
-    uint64_t until_ns = 0;
-    int rc;
-
-    do
-        rc = check_writers(o, thread, is_of, &until_ns);
-    while (rc > 0);
-    return rc;
 }
 
 int lock_owners_getlk(struct lock_owners *o, fs_ino ino, struct volume_lock *lock)

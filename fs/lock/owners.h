@@ -10,6 +10,7 @@
  */
 #pragma once
 
+#include "fs/lock/lost_lock.h"
 #include "fs/volume.h"
 
 struct lock_owners *lock_owners_create(struct volume *borrowed, unsigned max);
@@ -31,12 +32,10 @@ void lock_owners_release(struct lock_owners *o, uint64_t handle, lock_owners_unl
                          void *ctx);
 
 bool lock_owners_is_empty(struct lock_owners *o);
-/* -EIO: the thread's process has asked for a write lock on a file that is lost, and has not closed it. It waits
- * while such a file is suspended (-EINTR). 0 holds for a session that the volume had before the call.
- * A file that never had a name does not count. */
-typedef bool lock_owners_match_fn(uint32_t thread, uint32_t process);
-NODISCARD int lock_owners_check(struct lock_owners *o, uint32_t thread,
-                                lock_owners_match_fn *is_of);
+/* Appends a struct lost_lock, without `is_read_only`, for each owner that has asked for a write lock on a file that is lost
+ * or suspended. The list is complete for a session that the volume had before the call. A file that never had a name does
+ * not count. */
+void lock_owners_list_lost(struct lock_owners *o, GArray *ret);
 
 /* volume_getlk and volume_setlk. close(2) returns before RELEASE arrives, so a conflicting lock may
  * belong to a closed file, and FLUSH does not say whether it was the last descriptor. So these wait

@@ -160,9 +160,45 @@ struct saved_lock_owner {
     uint32_t pid;
 };
 
+/* May follow a SAVED_LOCK_OWNER or a SAVED_GUEST_WRITER. */
+struct saved_lock_time {
+    uint64_t boot_ns; /* when `pid` last asked for a write lock */
+};
+
+/* size: of the struct that it follows. UINT64_MAX: the record has none. */
+static inline uint64_t saved_lock_time(const void *record, size_t size)
+{
+    const struct saved_lock_time *t = (const void *)((const char *)record + size);
+
+    return saved_size(record) >= size + sizeof(*t) ? t->boot_ns : UINT64_MAX;
+}
+
+static inline void saved_set_lock_time(void *record, size_t size, uint64_t boot_ns)
+{
+    struct saved_lock_time *t = (void *)((char *)record + size);
+
+    if (saved_size(record) >= size + sizeof(*t))
+        t->boot_ns = boot_ns;
+}
+
 struct saved_lock_list {
     uint64_t ino, session;
     uint8_t ranges[]; /* encoded as in the file's lock row */
+};
+
+/* --- fuse/base/lock_fence.c --- */
+
+/* 0.7.0 refuses a state with a new kind. So each type of mount uses one that only the other type reads. */
+#define SAVED_VOLUME_DEPENDANT SAVED_GUEST_FILE
+#define SAVED_GUEST_DEPENDANT  SAVED_LOCK_LIST
+
+/* A process that descends from the holder of a lost lock. */
+struct saved_dependant {
+    uint64_t ino;
+    uint64_t seen_ns; /* CLOCK_BOOTTIME; a process that has started later is another one */
+    int32_t pid, holder;
+    int32_t session; /* the holder's */
+    uint32_t padding;
 };
 
 /* --- fuse/kcache/node_ids.c, node_names.c. Each process sets `next` again. --- */

@@ -61,10 +61,11 @@ struct saved_guest_handle *relay_handle_get(const struct relay_call *c)
     if (h)
         return h;
     const bool opens = guest_opens_file(c->head.opcode);
-    const struct saved_guest_handle fresh = {.writer = {.handle = c->handle, .ino = c->ino},
-                                             .request = opens ? c->head.unique : 0,
-                                             .flags = opens ? (int32_t)c->in.open.flags : O_RDWR};
-    h = saved_add(c->u->saved, SAVED_GUEST_WRITER, &fresh, sizeof(fresh));
+    h = saved_prepare(c->u->saved, sizeof(*h) + sizeof(struct saved_lock_time));
+    *h = (struct saved_guest_handle){.writer = {.handle = c->handle, .ino = c->ino},
+                                     .request = opens ? c->head.unique : 0,
+                                     .flags = opens ? (int32_t)c->in.open.flags : O_RDWR};
+    saved_commit(h, SAVED_GUEST_WRITER);
     insert(c->u, h);
     if (c->head.opcode == FUSE_TMPFILE)
         relay_file_find(c->u, c->ino)->never_linked = true;

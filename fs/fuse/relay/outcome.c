@@ -439,29 +439,6 @@ void outcome_release(const struct relay_call *c)
 
 /* --- the fence of a process that has lost a write lock --- */
 
-static gboolean fences(void *handle, void *value UNUSED, void *call)
-{
-    const struct saved_guest_handle *h = handle;
-    const struct relay_call *c = call;
-
-    return h->lock_lost && h->exclusive && !relay_file_find(c->u, h->writer.ino)->never_linked &&
-           thread_is_of_process(c->head.pid, h->pid);
-}
-
-static int check_fence(struct relay_call *c)
-{
-    uint64_t until_ns = 0;
-
-    while (c->u->lost_locks && g_hash_table_find(c->u->handles, fences, c)) {
-        until_ns = until_ns ?: clock_mono_ns() + RELEASE_WAIT_NS;
-        if (clock_mono_ns() >= until_ns)
-            return -ERR_IO;
-        if (!relay_call_pause(c))
-            return -ERR_CANCELED;
-    }
-    return 0;
-}
-
 static int probe_write_locks(const struct relay_call *c)
 {
     g_autoptr(GArray) due = g_array_new(FALSE, FALSE, sizeof(struct saved_writer));
@@ -494,7 +471,7 @@ int relay_call_send(struct relay_call *c)
     c->ask->needs_epoch = lock_fence_covers(opcode, &c->in);
     c->ask->epoch = c->u->probed_epoch;
     for (;;) {
-        int r = c->ask->needs_epoch ? check_fence(c) : 0;
+        int r = c->ask->needs_epoch ? lost_locks_check(c) : 0;
         if (r == 0)
             r = exchange(c);
         if (r != RELAY_OTHER_EPOCH)
@@ -535,6 +512,7 @@ void outcome_locked(const struct relay_call *c)
     h->locked = ++c->u->clock;
     if (c->in.lk.lk.type != F_WRLCK)
         return;
+    saved_set_lock_time(h, sizeof(*h), clock_boot_ns());
     h->pid = c->in.lk.lk.pid;
     h->exclusive = true;
     if (c->began < c->u->locks_probed) { /* the lock may be older than the binding */

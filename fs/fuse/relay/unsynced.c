@@ -3,6 +3,7 @@
 
 #include "cluster/base/rng.h"
 #include "fs/fuse/base/caller.h"
+#include "fs/fuse/base/lock_fence.h"
 #include "fs/fuse/base/slots.h"
 
 struct relay_unsynced *relay_unsynced_create(struct relay_nodes *nodes, struct relay_cache *cache,
@@ -20,6 +21,7 @@ struct relay_unsynced *relay_unsynced_create(struct relay_nodes *nodes, struct r
     u->marks = marks_create(saved);
     pthread_mutex_init(&u->lock, NULL);
     relay_handles_init(u);
+    u->fence = lost_locks_create_fence(u);
     losses_init(&u->losses);
     for (guint i = 0; i < losses->len; i++)
         losses_inherit(&u->losses, losses->pdata[i]);
@@ -32,6 +34,7 @@ void relay_unsynced_destroy(struct relay_unsynced *u)
 {
     u->nodes->stored = NULL;
     losses_finish(&u->losses);
+    lock_fence_destroy(u->fence);
     relay_handles_finish(u);
     marks_destroy(u->marks);
     pthread_mutex_destroy(&u->lock);
@@ -471,6 +474,7 @@ int relay_unsynced_ask(struct relay_unsynced *u, struct relay_ask *a, struct buf
     pthread_mutex_lock(&u->lock);
     relay_call_init(&c, u, a);
     const int r = serve(&c);
+    lost_locks_observe(&c, r);
     if (r == 0)
         show_written_size(&c);
     pthread_mutex_unlock(&u->lock);

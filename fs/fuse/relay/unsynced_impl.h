@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * unsynced_impl.h - what unsynced.c, handles.c, outcome.c, reopen.c and renames.c share.
+ * unsynced_impl.h - what unsynced.c, handles.c, outcome.c, lost_locks.c, reopen.c and renames.c share.
  *
  * All functions need the lock. Those that return an int may release it to ask a node, which invalidates pointers
  * to handles and files; their errors are those of relay_unsynced_ask.
@@ -37,6 +37,7 @@ struct relay_unsynced {
     struct relay_cache *cache;
     struct saved *saved;
     struct marks *marks;
+    struct lock_fence *fence;
     struct siphash_key name_key;
 
     pthread_mutex_t lock; /* guards what follows; after relay_nodes.lock */
@@ -145,6 +146,12 @@ void outcome_lose_page(const struct relay_call *c); /* the WRITE of a mapped pag
  * also reports a loss of the handle's writes that is found later. */
 void outcome_report(struct relay_unsynced *u, uint64_t handle, bool syncs, bool in_doubt);
 void outcome_on_stored(void *unsynced, uint64_t handle); /* a relay_stored_fn; it takes the lock */
+
+/* --- lost_locks.c: the calls of base/lock_fence.h. The last two may release the lock. --- */
+
+struct lock_fence *lost_locks_create_fence(struct relay_unsynced *u);
+NODISCARD int lost_locks_check(struct relay_call *c);
+void lost_locks_observe(const struct relay_call *c, int r); /* r: the call's result */
 
 /* --- reopen.c --- */
 

@@ -102,7 +102,8 @@ failover_fixture = static_library('failover_fixture', 'guest/failover_t.c',
   '../../../fs/fuse/relay/handover.c', '../../../fs/fuse/relay/handles.c', '../../../fs/fuse/relay/outcome.c',
   '../../../fs/fuse/relay/renames.c', '../../../fs/fuse/relay/reopen.c', '../../../fs/fuse/base/caller.c',
   '../../../fs/fuse/relay/cache.c', '../../../fs/fuse/relay/directories.c', '../../../fs/fuse/relay/pages.c',
-  '../../../fs/fuse/relay/readahead.c',
+  '../../../fs/fuse/relay/readahead.c', '../../../fs/fuse/relay/lost_locks.c', '../../../fs/fuse/base/lock_fence.c',
+  '../../../fs/fuse/base/process_view.c', '../../../fs/fuse/base/caller_privilege.c',
   c_args: '-Dclient_nodes=network_nodes', # the fake client knows only one
   dependencies: guest_fixture_dep)
 foreach name : ['both_mounts', 'guest_failover', 'guest_losses', 'guest_marks', 'guest_reopen']

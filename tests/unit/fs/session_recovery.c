@@ -310,14 +310,13 @@ TEST(numbered_appends_over_many_sessions_are_each_there_once_or_reported)
     end();
 }
 
-static bool is_same(uint32_t thread, uint32_t process)
-{
-    return thread == process;
-}
-
 static bool passes_fence(void *owners)
 {
-    return lock_owners_check(owners, 1, is_same) == 0;
+    g_autoptr(GArray) lost = g_array_new(FALSE, FALSE, sizeof(struct lost_lock));
+
+    T_OK(vnode_await_recovery(guard->vn));
+    lock_owners_list_lost(owners, lost);
+    return lost->len == 0;
 }
 
 enum change_call { UNLINK, TRUNCATE, WRITE, CHANGE_CALLS };

@@ -1,0 +1,243 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "fs/fuse/base/process_view.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
+#include <unistd.h>
+#include "cluster/base/clock.h"
+#include "cluster/base/thread.h"
+#include "fs/fuse/base/caller_privilege.h"
+
+#define STAT_WAIT_US G_TIME_SPAN_SECOND
+#define PATH_SIZE    64
+
+/* Fields of /proc/PID/stat, as proc(5) numbers them. */
+enum { STAT_STATE = 3, STAT_TERMINAL = 7, STAT_START_TIME = 22 };
+
+static dev_t own_device;
+
+void process_view_set_device(dev_t device)
+{
+    own_device = device;
+}
+
+/* The first number after the label; 0 if there is none. */
+static uint64_t number_after(const char *text, const char *label, int base)
+{
+    const char *at = strstr(text, label);
+
+    return at ? strtoull(at + strlen(label), NULL, base) : 0;
+}
+
+/* --- the processes --- */
+
+/* A /proc of another PID namespace has strangers under the numbers that requests have. */
+static bool is_our_proc(void)
+{
+    static gsize answer; /* 1: no; 2: yes */
+
+    if (g_once_init_enter(&answer)) {
+        g_autofree char *own = caller_status(getpid());
+        g_once_init_leave(&answer, own ? 2 : 1);
+    }
+    return answer == 2;
+}
+
+GArray *process_list(void)
+{
+    g_autoptr(GDir) dir = is_our_proc() ? g_dir_open("/proc", 0, NULL) : NULL;
+    GArray *all = g_array_new(FALSE, FALSE, sizeof(pid_t));
+
+    for (const char *name; dir && (name = g_dir_read_name(dir));) {
+        const pid_t process = (pid_t)strtol(name, NULL, 10);
+        if (process > 0)
+            g_array_append_val(all, process);
+    }
+    return all;
+}
+
+uint64_t process_last_created(void)
+{
+    g_autofree char *text = NULL;
+
+    return g_file_get_contents("/proc/sys/kernel/ns_last_pid", &text, NULL, NULL)
+               ? strtoull(text, NULL, 10)
+               : 0;
+}
+
+/* The directory gets a new inode number whenever the kernel builds it, and goes with its process. */
+uint64_t process_identity(pid_t process)
+{
+    char path[PATH_SIZE];
+    struct stat st;
+
+    (void)snprintf(path, sizeof(path), "/proc/%d", (int)process);
+    return is_our_proc() && stat(path, &st) == 0 ? st.st_ino : 0;
+}
+
+/* Only setsid(2) takes a process out of its parent's session, and it makes it a leader. */
+static pid_t elder_of(pid_t process, const char *status, pid_t session)
+{
+    const pid_t parent = (pid_t)number_after(status, "\nPPid:", 10);
+    const pid_t leaders[] = {(pid_t)number_after(status, "\nNSpgid:", 10), session};
+    const bool is_orphan = parent == 1 || (session != process && getsid(parent) != session);
+
+    for (size_t i = 0; is_orphan && i < G_N_ELEMENTS(leaders); i++)
+        if (leaders[i] > 1 && leaders[i] != process && getsid(leaders[i]) == session)
+            return leaders[i];
+    return parent > 1 ? parent : 0;
+}
+
+bool process_kin(pid_t process, struct process_kin *ret)
+{
+    g_autofree char *status = caller_status(process);
+
+    *ret = (struct process_kin){0};
+    if (!status || !g_str_has_prefix(status, "Name:\t"))
+        return false;
+    ret->session = (pid_t)number_after(status, "\nNSsid:", 10);
+    ret->elder = elder_of(process, status, ret->session);
+    const char *name = status + strlen("Name:\t");
+    g_autofree char *raw = g_strndup(name, strcspn(name, "\n"));
+    g_autofree char *printable = g_strescape(raw, "\\");
+    g_strlcpy(ret->name, printable, sizeof(ret->name));
+    return true;
+}
+
+/* --- stat, which is read by a thread that can be left behind --- */
+
+struct stat_read {
+    pid_t process;
+    unsigned field;
+    bool is_known;
+    uint64_t value;
+};
+
+static void *read_stat(void *shared)
+{
+    struct stat_read *r = shared;
+    g_autofree char *path = g_strdup_printf("/proc/%d/stat", (int)r->process);
+    g_autofree char *text = NULL;
+    const char *name_end = g_file_get_contents(path, &text, NULL, NULL) ? strrchr(text, ')') : NULL;
+    g_auto(GStrv) fields = g_strsplit(name_end ? name_end + strlen(") ") : "", " ", 0);
+
+    r->is_known = g_strv_length(fields) > r->field - STAT_STATE;
+    if (r->is_known)
+        r->value = strtoull(fields[r->field - STAT_STATE], NULL, 10);
+    g_atomic_rc_box_release(r);
+    return NULL;
+}
+
+static uint64_t stat_field(pid_t process, unsigned field, uint64_t otherwise)
+{
+    const int64_t until_us = g_get_real_time() + STAT_WAIT_US;
+    const struct timespec until = clock_timespec((uint64_t)until_us * 1000);
+    struct stat_read *r = g_atomic_rc_box_new0(struct stat_read);
+    uint64_t value = otherwise;
+    pthread_t reader;
+
+    *r = (struct stat_read){.process = process, .field = field};
+    if (thread_start_masked(&reader, read_stat, g_atomic_rc_box_acquire(r)) < 0)
+        g_atomic_rc_box_release(r);
+    else if (pthread_timedjoin_np(reader, NULL, &until) != 0)
+        (void)pthread_detach(reader);
+    else if (r->is_known)
+        value = r->value;
+    g_atomic_rc_box_release(r);
+    return value;
+}
+
+bool process_had_started(pid_t process, uint64_t boot_ns)
+{
+    const uint64_t tick_ns = UINT64_C(1000000000) / (uint64_t)sysconf(_SC_CLK_TCK);
+
+    return stat_field(process, STAT_START_TIME, 0) <= boot_ns / tick_ns;
+}
+
+bool process_has_terminal(pid_t process)
+{
+    return stat_field(process, STAT_TERMINAL, 0) != 0;
+}
+
+/* --- open files --- */
+
+struct descriptor {
+    uint64_t ino, mount;
+    bool is_writable;
+};
+
+/* The lines that all kinds of files have come first. */
+static bool read_descriptor(pid_t process, const char *number, struct descriptor *ret)
+{
+    char path[PATH_SIZE], text[256];
+
+    (void)snprintf(path, sizeof(path), "/proc/%d/fdinfo/%s", (int)process, number);
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return false;
+    const ssize_t n = read(fd, text, sizeof(text) - 1);
+    (void)close(fd);
+    text[MAX(n, 0)] = '\0';
+    *ret = (struct descriptor){.ino = number_after(text, "\nino:", 10),
+                               .mount = number_after(text, "\nmnt_id:", 10),
+                               .is_writable = number_after(text, "\nflags:", 8) & O_ACCMODE};
+    return ret->ino != 0;
+}
+
+enum whose { MOUNT_UNLISTED, MOUNT_OURS, MOUNT_FOREIGN };
+
+static enum whose look_up_mount(pid_t process, uint64_t mount)
+{
+    g_autofree char *path = g_strdup_printf("/proc/%d/mountinfo", (int)process);
+    g_autofree char *text = NULL;
+    char *rest = NULL;
+
+    if (!g_file_get_contents(path, &text, NULL, NULL))
+        return MOUNT_UNLISTED;
+    for (char *line = strtok_r(text, "\n", &rest); line; line = strtok_r(NULL, "\n", &rest)) {
+        unsigned id, major, minor;
+        if (sscanf(line, "%u %*u %u:%u", &id, &major, &minor) != 3 || id != mount)
+            continue;
+        const bool is_ours = own_device ? makedev(major, minor) == own_device
+                                        : strstr(line, " - fuse.raftfs ") != NULL;
+        return is_ours ? MOUNT_OURS : MOUNT_FOREIGN;
+    }
+    return MOUNT_UNLISTED;
+}
+
+/* Another mount of the cluster has the same inode numbers. A process does not list the mount of a file that it has opened
+ * before a chroot(2) or unshare(2), and nobody lists one that is detached. */
+static bool is_on_our_mount(pid_t process, const struct descriptor *d)
+{
+    const enum whose whose = look_up_mount(process, d->mount) ?: look_up_mount(getpid(), d->mount);
+
+    return whose != MOUNT_FOREIGN;
+}
+
+bool process_find_file(pid_t process, process_file_fn *matches, const void *ctx, uint64_t *ret_ino)
+{
+    g_autofree char *path = g_strdup_printf("/proc/%d/fdinfo", (int)process);
+    g_autoptr(GDir) dir = g_dir_open(path, 0, NULL);
+    uint64_t our_mount = 0;
+    struct descriptor d;
+
+    *ret_ino = 0;
+    for (const char *number; dir && (number = g_dir_read_name(dir));)
+        if (read_descriptor(process, number, &d) && matches(ctx, d.ino, d.is_writable) &&
+            (d.mount == our_mount || is_on_our_mount(process, &d))) {
+            our_mount = d.mount;
+            *ret_ino = d.ino;
+        }
+    return dir != NULL;
+}
+
+bool process_has_as_stderr(pid_t thread, uint64_t ino)
+{
+    struct descriptor d;
+
+    return is_our_proc() && read_descriptor(thread, "2", &d) && d.ino == ino &&
+           is_on_our_mount(thread, &d);
+}
