@@ -357,6 +357,34 @@ struct store_files *files_mem_create(void)
     return &m->fs;
 }
 
+static void copy_file(struct store_files *to, const char *dir, const char *name,
+                      const struct store_file *from)
+{
+    g_autofree char *path = g_build_filename(dir, name, NULL);
+    struct store_file *f;
+    ASSERT(mem_create(to, path, &f) == 0);
+    files_mem_write_durably(f, 0, enc_view(&from->data));
+    f->holes = from->holes;
+    f->mtime_ns = from->mtime_ns;
+    f->has_durable_name = true;
+    mem_close(f);
+}
+
+void files_mem_copy(struct store_files *to, struct store_files *from)
+{
+    GHashTableIter dirs, files;
+    gpointer dir, names, name, inode;
+    g_hash_table_remove_all(mem_of(to)->dirs);
+    mem_of(to)->clock = MAX(mem_of(to)->clock, mem_of(from)->clock);
+    g_hash_table_iter_init(&dirs, mem_of(from)->dirs);
+    while (g_hash_table_iter_next(&dirs, &dir, &names)) {
+        (void)mem_make_dir(to, dir);
+        g_hash_table_iter_init(&files, names);
+        while (g_hash_table_iter_next(&files, &name, &inode))
+            copy_file(to, dir, name, inode);
+    }
+}
+
 void files_mem_destroy(struct store_files *fs)
 {
     g_hash_table_unref(mem_of(fs)->dirs);

@@ -15,6 +15,8 @@ void files_mem_destroy(struct store_files *fs);
 void files_mem_set_full(struct store_files *fs, bool full); /* syncs fail while it is */
 /* The two directories, either of which may be absent, change places with all that is in them. */
 void files_mem_exchange(struct store_files *fs, const char *a, const char *b);
+/* Replaces all files of `to` with copies of those of `from`. Links become separate files. */
+void files_mem_copy(struct store_files *to, struct store_files *from);
 /* Asked for each FILE_READ_CACHED: true makes it fail. NULL: none does. */
 void files_mem_set_misses(struct store_files *fs, bool (*misses)(void *arg), void *arg);
 

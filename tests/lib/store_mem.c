@@ -124,6 +124,17 @@ void store_mem_disk_keep(struct store_mem_disk *d, const char *dir, struct tree 
     g_hash_table_replace(d->images, g_strdup(dir), i);
 }
 
+void store_mem_disk_copy(struct store_mem_disk *to, struct store_mem_disk *from)
+{
+    GHashTableIter it;
+    gpointer dir, image;
+    g_hash_table_remove_all(to->images);
+    g_hash_table_iter_init(&it, from->images);
+    while (g_hash_table_iter_next(&it, &dir, &image))
+        store_mem_disk_keep(to, dir, tree_ref(((struct image *)image)->root));
+    files_mem_copy(to->files, from->files);
+}
+
 /* --- the store -------------------------------------------------------------------------------- */
 
 static struct mem *mem_of(struct store *s)

@@ -14,6 +14,8 @@
 struct store_mem_disk;
 struct store_mem_disk *store_mem_disk_create(void);
 void store_mem_disk_destroy(struct store_mem_disk *d);
+/* Replaces what `to` holds with a copy of what `from` holds. No store of `to` may be open. */
+void store_mem_disk_copy(struct store_mem_disk *to, struct store_mem_disk *from);
 /* From now on flushes, or also batches, of all its stores meet a full disk. */
 enum store_mem_room { STORE_MEM_ROOM, STORE_MEM_NO_FLUSH, STORE_MEM_FULL };
 void store_mem_disk_set_room(struct store_mem_disk *d, enum store_mem_room room);

@@ -117,7 +117,9 @@ static bool may_be_suspect(struct sim_node *sn)
 /* While it runs it may find out what it forgot; no late message may make it believe that. */
 static void check_suspicion(struct sim_node *sn, uint32_t gid, const struct raft_status *st)
 {
-    CHECK(sn->sim, !st->suspect || sn->damaged || sn->dropped[gid] || sn->forgot[gid] || sn->wiped,
+    CHECK(sn->sim,
+          !st->suspect || sn->damaged || sn->dropped[gid] || sn->forgot[gid] || sn->wiped ||
+              sn->went_back,
           "node %u, group %u: is suspect, and was not damaged", sn->id, gid);
 }
 

@@ -10,7 +10,7 @@ sim_dep = declare_dependency(
     'check_snapshots.c', 'snapshot_blocks.c', 'snapshot_reader.c', 'snapshots.c',
     '../../fs/writeback/batch.c', '../../fs/writeback/evaluate.c', # pure: the rest of fs/ is not needed
     'arranger.c', 'bank.c', 'check.c', 'check_conf.c', 'check_log.c', 'check_owner.c', 'client.c', 'cold.c', 'count.c', 'damage.c', 'disk.c', 'fault.c', 'fault_draw.c',
-    'balancing.c', 'hash.c', 'healing.c', 'host.c', 'inode.c', 'keeper.c', 'linear.c', 'lists.c', 'lost.c', 'model.c', 'net.c', 'net_raft.c', 'operator.c', 'operator_answer.c', 'pages.c', 'queue.c', 'release.c', 'request.c', 'room.c', 'rot.c', 'run.c', 'serial.c', 'side_files.c', 'state.c', 'tables.c', 'taker.c', 'trace.c', 'transfer.c', 'wide.c', 'workload.c',
+    'balancing.c', 'hash.c', 'healing.c', 'host.c', 'image.c', 'inode.c', 'keeper.c', 'linear.c', 'lists.c', 'lost.c', 'model.c', 'net.c', 'net_raft.c', 'operator.c', 'operator_answer.c', 'pages.c', 'queue.c', 'release.c', 'request.c', 'room.c', 'rot.c', 'run.c', 'serial.c', 'side_files.c', 'state.c', 'tables.c', 'taker.c', 'trace.c', 'transfer.c', 'wide.c', 'workload.c',
     include_directories: root, implicit_include_directories: false,
     dependencies: [node_dep, store_mem_dep, kv_dep, raft_dep, backup_dep, base_dep]),
   dependencies: [node_dep, store_mem_dep, kv_dep, raft_dep, backup_dep, base_dep])
@@ -82,6 +82,10 @@ test('sim-read-errors',
   suite: 'sim', timeout: 300)
 test('sim-returns',
   executable('returns', 'returns.c',
+    include_directories: root, implicit_include_directories: false, dependencies: [draw_dep, sim_dep]),
+  suite: 'sim', timeout: 300)
+test('sim-back-in-time',
+  executable('back_in_time', 'back_in_time.c',
     include_directories: root, implicit_include_directories: false, dependencies: [draw_dep, sim_dep]),
   suite: 'sim', timeout: 300)
 test('sim-floor',

@@ -20,6 +20,7 @@
 #include "cluster/node/node.h"
 #include "cluster/raft/raft.h"
 #include "tests/lib/store_mem.h"
+#include "tests/sim/archive.h"
 #include "tests/sim/room.h"
 #include "tests/sim/transfer.h"
 #include "tests/sim/count.h"
@@ -232,7 +233,10 @@ struct sim_node {
     /* Its configuration file: the members when it was made. joins: it is not one of the first. */
     bool joins;
     unsigned peers[SIM_NODES], n_peers;
+    uint32_t vote_without[SIM_NODES]; /* a script's: node_config's */
+    unsigned n_vote_without;
     bool wiped;            /* its data directory was made anew, under its old id */
+    bool went_back;        /* its disk was put back in time (image.h): it may be suspect */
     bool upgraded;         /* profile.levels: it runs the present release */
     unsigned level_max;    /* a script's: the feature level of its release; 0: the present one */
     unsigned known_to;     /* bits: who must refuse it since */
@@ -690,11 +694,3 @@ void fault_in_transfer(struct sim_node *sender, struct sim_node *receiver); /* f
 void fault_at_target(struct sim_node *sn);     /* healing has just chosen it for a replica */
 void fault_at_step(struct sim_node *leader);   /* it has just appended one between groups */
 void fault_heal(struct sim *s);                /* everything; no more faults after it */
-
-/* --- archive.c --- */
-void archive_draw(struct sim *s, struct profile *p);
-void archive_power_lost(struct sim_node *sn); /* may damage its archive */
-void archive_node_starts(struct sim_node *sn);
-void archive_node_said(struct sim_node *sn, const char *text);
-void archive_file_opened(struct sim_node *sn, const char *path); /* for reading */
-void archive_check_end(struct sim *s); /* when all replicas are equal, the archives go */
