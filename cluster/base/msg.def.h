@@ -185,6 +185,14 @@ enum refill_wish {
     F(U32, gid) F(U64, term) F(U64, index) F(U64, index_term) F(U8, wish) F(U32, sender)
 #define REFILL_OFFER_FIELDS(F, L) F(U32, gid) F(U8, verified)
 
+/* Level 11, between members. LIFE: how far the sender has got (cluster/node/member/lives.h). LOG_END answers
+ * LOG_END_ASK (cluster/node/replica/rewound.h), with zeroes if there is no replica. electable: it could lead.
+ * conf: the configuration in force; empty: not known. */
+#define LIFE_FIELDS(F, L)        F(U64, life) F(U64, count)
+#define LOG_END_ASK_FIELDS(F, L) F(U32, gid)
+#define LOG_END_FIELDS(F, L)                                                                       \
+    F(U32, gid) F(U64, term) F(U64, last_term) F(U64, last) F(U8, electable) F(BYTES, conf)
+
 /* Repair of pages (cluster/node/replica/page_repair.h). key: an internal one. pages: a struct page_set,
  * the wanted ones, or those in `bytes`; none: the whole value. index: the sender's applied index.
  * ticket: a random number, which the copy repeats. A member that cannot say yet does not answer. */

@@ -46,6 +46,9 @@
     X(room_reply, 133, ROOM_REPLY_FIELDS)                                                          \
     X(refill_ask, 127, REFILL_ASK_FIELDS)                                                          \
     X(refill_offer, 128, REFILL_OFFER_FIELDS)                                                      \
+    X(life, 203, LIFE_FIELDS)                                                                      \
+    X(log_end_ask, 204, LOG_END_ASK_FIELDS)                                                        \
+    X(log_end, 205, LOG_END_FIELDS)                                                                \
     X(page_ask, 129, PAGE_ASK_FIELDS)                                                              \
     X(page_copy, 130, PAGE_COPY_FIELDS)                                                            \
     X(store_verified, 143, STORE_VERIFIED_FIELDS)                                                  \

@@ -72,6 +72,9 @@ struct node_config {
      * election time-out. */
     bool lease;
     unsigned lease_drift_ticks;
+    /* If it has gone back in time, it does not wait for these nodes (replica/rewound.h). */
+    uint32_t vote_without[NODES_MAX];
+    unsigned n_vote_without;
     /* The newest feature level that it speaks; 0: LEVEL_NEWEST. For tests: a node of an older
      * release. */
     unsigned level_max;
@@ -133,8 +136,8 @@ void node_round(struct node *n);
 bool node_has_work(const struct node *n);
 
 /* A clean end: hands each group that this node leads over to the voter with the longest log. Calls
- * `left` once others lead them, or after an election time-out at the latest; if this node leads
- * nothing, before node_leave returns. The host goes on with input, ticks and rounds until then. */
+ * `left` once others lead them and it has stored what it knows of its peers, or after an election time-out
+ * at the latest; perhaps before node_leave returns. The host goes on with input, ticks and rounds until then. */
 void node_leave(struct node *n, void (*left)(void *ctx), void *ctx);
 
 /* The cluster's feature level as far as it may be used here: sent to members and clients, logged,

@@ -27,6 +27,7 @@
 #include "cluster/node/member/heal.h"
 #include "cluster/node/member/leader_move.h"
 #include "cluster/node/member/level_floor.h"
+#include "cluster/node/member/lives.h"
 #include "cluster/node/member/membership.h"
 #include "cluster/node/member/records.h"
 #include "cluster/node/member/replica_move.h"
@@ -35,6 +36,7 @@
 #include "cluster/node/moment.h"
 #include "cluster/node/recall.h"
 #include "cluster/node/member/revoke.h"
+#include "cluster/node/replica/rewound.h"
 #include "cluster/node/replica/snapshot.h"
 #include "cluster/node/replica/transfer_room.h"
 #include "cluster/node/scrub/walk.h"
@@ -142,6 +144,9 @@ static const struct request_kind kinds[] = {
     {MSG_room_reply, MAY(ROLE_NODE), true, serve_room_reply},
     {MSG_refill_ask, MAY(ROLE_NODE), true, serve_refill_ask},
     {MSG_refill_offer, MAY(ROLE_NODE), true, serve_refill_offer},
+    {MSG_life, MAY(ROLE_NODE), true, serve_life},
+    {MSG_log_end_ask, MAY(ROLE_NODE), true, serve_log_end_ask},
+    {MSG_log_end, MAY(ROLE_NODE), true, serve_log_end},
     {MSG_page_ask, MAY(ROLE_NODE), true, serve_page_ask},
     {MSG_store_verified, MAY(ROLE_NODE), true, serve_store_verified},
     {MSG_read_probe, MAY(ROLE_NODE), true, serve_read_probe},

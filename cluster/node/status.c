@@ -24,6 +24,7 @@
 #include "cluster/node/replica/read_hang.h"
 #include "cluster/node/replica/readiness.h"
 #include "cluster/node/replica/refill.h"
+#include "cluster/node/replica/rewound.h"
 #include "cluster/node/replica/snapshot.h"
 #include "cluster/node/replica/transfer_room.h"
 #include "cluster/node/replica/space.h"
@@ -165,6 +166,8 @@ static const char *status_note(struct node *n, const struct group *g, const stru
     const char *refill = refill_note(n);
     if (refill)
         return refill;
+    if (s->suspect && !s->damaged)
+        return "went back in time: does not vote until it has caught up, or all voters answer";
     if (s->suspect)
         return repair_note(n, g, s);
     if (snapshot_incoming(g, &bytes))
@@ -404,6 +407,7 @@ static uint32_t fill_counters(struct node *n, struct counter *ret, uint32_t max)
         count += n->env.more_counters(n->env.ctx, ret + count, max - count);
     count = lost_values_counters(n, ret, count, max);
     count = admission_counters(n, ret, count, max);
+    count = rewound_counters(n, ret, count, max);
     count = settings_counters(n, ret, count, max);
     count = reclaim_counters(n, ret, count, max);
     count = fill_sent(n, ret, scrub_counters(n, ret, count, max), max);

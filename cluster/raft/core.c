@@ -108,7 +108,9 @@ int raft_create(const struct raft_config *config, const struct raft_restore *fro
     r->fetch_needs = g_array_new(false, false, sizeof(struct raft_fetch));
     r->shown_fetches = g_array_new(false, false, sizeof(struct raft_fetch));
     restore(r, config, s);
-    if (s->suspect)
+    r->damaged = s->suspect;
+    r->rewound = s->rewound;
+    if (r->damaged || r->rewound)
         raft_suspect(r);
     r->promised_until = config->promised_ticks;
     if (r->hard.term > 0 || r->suspect)
@@ -178,6 +180,7 @@ void raft_become_follower(struct raft *r, raft_term term, raft_id leader)
     bool keep_timer = r->role == RAFT_FOLLOWER && leader == RAFT_NONE;
 
     if (r->role == RAFT_LEADER) {
+        raft_rewind_step_down(r);
         raft_reads_drop(r);
         raft_transfer_drop(r);
         r->relay = (struct relay){0};
@@ -368,7 +371,9 @@ int raft_step(struct raft *r, const struct raft_msg *m)
         break;
     case RAFT_HEARTBEAT:
         follow(r, m->from);
-        if (forgotten)
+        if (forgotten && r->rewound) /* only a suspect's answer makes the leader begin anew */
+            raft_suspect(r);
+        if (forgotten && !r->rewound)
             raft_doubt(r);
         else
             raft_handle_heartbeat(r, m);

@@ -5,7 +5,7 @@
  * Who may change what: core.c the role, term and commit; elect.c the ballots; append.c follower's
  * log and the leader's sending; persist.c everything about tickets; read.c the three read queues;
  * snap.c installation; ready.c what has been shown. progress.c alone changes a progress, log.c
- * alone a log, transfer.c a transfer, repair.c whether this replica is suspect.
+ * alone a log, transfer.c a transfer, repair.c and rewind.c whether this replica is suspect.
  *
  * Two rows of cursors run over the log:
  *
@@ -81,6 +81,12 @@ struct relay {
     raft_id middle, last;
 };
 
+/* The last term that this core has led. No member has acknowledged its entries after `shared`. */
+struct led {
+    raft_term term;
+    raft_index shared;
+};
+
 struct raft {
     raft_id id;
     struct raft_conf conf; /* in force: the last of confs */
@@ -146,6 +152,7 @@ struct raft {
     bool transfer_told;      /* TIMEOUT_NOW was sent in this term: no lease any more */
 
     bool suspect;           /* repair.c: may have forgotten a promise */
+    bool damaged;           /* and its log has the mark of that */
     uint64_t repair_number; /* of this life */
     bool doubted;           /* of the next ticket: it found out while it ran */
     uint64_t doubted_in;    /* the ticket that makes the mark durable */
@@ -153,6 +160,10 @@ struct raft {
     uint64_t repair_at;     /* tick of the newest REPAIR */
     bool repaired;          /* of the next ticket */
     uint64_t repaired_in;   /* the ticket that makes it durable; 0: none */
+
+    bool rewound;            /* rewind.c: suspect, or else bound by the floor */
+    struct raft_floor floor; /* all 0: none */
+    struct led led;
 
     GArray *out;        /* struct raft_msg: for the next ready */
     GArray *snap_needs; /* raft_id */
@@ -294,6 +305,11 @@ void raft_repair_durable(struct raft *r); /* a ticket is done */
 bool raft_counts(const struct raft *r, raft_id voter, raft_id fellow);
 void raft_handle_repair(struct raft *r, const struct raft_msg *m);
 void raft_handle_repair_resp(struct raft *r, const struct raft_msg *m);
+
+/* rewind.c */
+void raft_rewind_step_down(struct raft *r); /* it is about to end its leadership */
+bool raft_reaches_floor(const struct raft *r, raft_index index, raft_term term); /* a log's end */
+void raft_rewind_check(struct raft *r); /* the durable log may have come to the floor */
 
 /* lease.c */
 void raft_promise(struct raft *r); /* this node heard its leader, or may have before it restarted */

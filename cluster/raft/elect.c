@@ -63,7 +63,8 @@ static void count(struct raft *r)
 /* A node that cannot write could not lead. A group of one has nobody better. */
 static bool may_lead(const struct raft *r)
 {
-    return !r->suspect && raft_conf_needs_us(r) && (raft_is_alone(r) || !raft_disk_overdue(r));
+    return !r->suspect && raft_conf_needs_us(r) && (raft_is_alone(r) || !raft_disk_overdue(r)) &&
+           raft_reaches_floor(r, raftlog_last(&r->log), raftlog_last_term(&r->log));
 }
 
 void raft_campaign(struct raft *r)
@@ -97,14 +98,16 @@ void raft_count_own_vote(struct raft *r)
     count(r);
 }
 
-/* Paper 5.4.1: is the candidate's log at least as up to date as ours? Of a suspect's only what is
+/* Paper 5.4.1: is the candidate's log at least as up to date as ours? Of a damaged one only what is
  * committed is asked for: where its vote counts, what it has beyond the other voter's log never was
  * (repair.c); unless that one has forgotten something, too, and does not know. */
 static bool up_to_date(const struct raft *r, const struct raft_msg *m)
 {
-    raft_index last = r->suspect ? r->commit : raftlog_last(&r->log);
+    raft_index last = r->damaged ? r->commit : raftlog_last(&r->log);
     raft_term term = raftlog_term_at(&r->log, last);
 
+    if (!raft_reaches_floor(r, m->index, m->log_term))
+        return false;
     return m->log_term > term || (m->log_term == term && m->index >= last);
 }
 
@@ -143,6 +146,8 @@ void raft_handle_vote(struct raft *r, const struct raft_msg *m)
     bool may = r->hard.vote == m->from || (r->hard.vote == RAFT_NONE && r->leader == RAFT_NONE);
 
     if (raft_promised(r) && !m->transfer) /* that outlives the term in which it was given */
+        may = false;
+    if (m->term <= r->floor.term) /* it may have forgotten a vote of this term */
         may = false;
     if (!may || !up_to_date(r, m)) {
         a.reject = true;

@@ -188,6 +188,8 @@ struct raft_status {
     raft_id transfer_to; /* leadership is being handed over to it; RAFT_NONE: no */
     bool suspect;        /* until it durably holds the log up to repair_goal (0: not known yet) */
     raft_index repair_goal;
+    /* Why it is suspect. A rewound replica stays so for a while after raft_vouch, but is no suspect. */
+    bool damaged, rewound;
     /* The first entry that some member may still need, as a leader said last (raft_set_needed). 1
      * until one has. It is advice for the host, and no promise depends on it. */
     raft_index needed;
@@ -263,6 +265,14 @@ struct raft_restore {
      * mark durable before it calls the core again. What shows only later, the core finds out
      * itself: raft_persist.doubted. */
     bool suspect;
+    bool rewound; /* raft_rewind was called, and raft_status.rewound has been set ever since */
+};
+
+/* What all voters together know (rewind.c): the highest term, and the end of the most complete log. */
+struct raft_floor {
+    raft_term term;
+    raft_index index;
+    raft_term log_term;
 };
 
 struct raft;
@@ -336,6 +346,15 @@ bool raft_lease_holds(const struct raft *r); /* for `status` */
  * news, the term is adopted, and if the log has the entry, all up to it is applied. A leader whose term
  * is current commits only by counting. */
 void raft_learn_commit(struct raft *r, raft_term term, raft_index index, raft_term index_term);
+
+/* The replica has gone back in time (rewind.c). It keeps its log, and is suspect. The host remembers that
+ * over restarts while raft_status.rewound is set. */
+void raft_rewind(struct raft *r);
+/* Lets a rewound replica count again. Every voter must have given its part of the floor after
+ * raft_rewind. A later call replaces the floor. Does nothing to a damaged replica. */
+void raft_vouch(struct raft *r, const struct raft_floor *floor);
+/* Could it lead, if its log were the most complete one? */
+bool raft_is_electable(const struct raft *r);
 
 void raft_persisted(struct raft *r, uint64_t ticket);
 void raft_applied(struct raft *r, raft_index upto);

@@ -94,6 +94,8 @@ void raft_get_status(const struct raft *r, struct raft_status *ret)
         .transfer_to = r->transfer.to,
         .suspect = r->suspect,
         .repair_goal = r->repair_goal,
+        .damaged = r->damaged,
+        .rewound = r->rewound,
         .needed = r->needed,
         .leading = r->role == RAFT_LEADER && r->applied >= r->term_start,
     };
@@ -159,6 +161,7 @@ void raft_save(const struct raft *r, raft_index start, struct raft_restore *ret)
         .applied = start,
         .entries = n > 0 ? raftlog_at(log, start + 1) : NULL,
         .n_entries = n,
-        .suspect = r->suspect,
+        .suspect = r->damaged,
+        .rewound = r->rewound,
     };
 }

@@ -53,7 +53,7 @@
  * then reaches beyond all that it had acknowledged before, and its term is no older. What shows is
  * treated as damage that is found at the start: of the log only what is committed stays, and
  * nothing is said until the mark is durable. Until then it may have voted twice, or helped to elect
- * somebody who lacks what it forgot; nobody can tell that.
+ * somebody who lacks what it forgot. The host notices most old copies before that (rewind.c).
  */
 #include "cluster/raft/core.h"
 
@@ -62,6 +62,7 @@
 void raft_suspect(struct raft *r)
 {
     r->suspect = true;
+    r->repair_goal = 0;
     r->repair_number = 1 + rng_next(r->rng) / 8; /* below RAFT_NUMBER_MAX */
 }
 
@@ -88,7 +89,7 @@ void raft_doubt(struct raft *r)
     raft_log_reset(r, false); /* what stays is written again behind the mark */
     r->matched = r->commit;
     raft_suspect(r);
-    r->doubted = true;
+    r->damaged = r->doubted = true;
 }
 
 bool raft_is_mute(const struct raft *r)
@@ -127,24 +128,38 @@ void raft_handle_repair_resp(struct raft *r, const struct raft_msg *m)
         r->repair_goal = m->index;
 }
 
+static void end_suspicion(struct raft *r)
+{
+    r->suspect = false;
+    r->repair_goal = 0;
+}
+
 void raft_repair_check(struct raft *r)
 {
     raft_index goal = r->repair_goal;
 
+    raft_rewind_check(r);
     if (!r->suspect || r->repaired || r->repaired_in != 0)
         return;
     if (goal == 0 || r->commit < goal || r->persisted < goal ||
         r->hard_durable.term != r->hard.term)
         return;
-    r->repaired = true;
+    r->rewound = false;
+    r->floor = (struct raft_floor){0};
+    if (r->damaged)
+        r->repaired = true;
+    else
+        end_suspicion(r);
 }
 
 void raft_repair_durable(struct raft *r)
 {
     if (r->repaired_in == 0 || r->repaired_in > r->done)
         return;
-    r->suspect = false;
-    r->repaired_in = r->repair_goal = 0;
+    r->damaged = false;
+    r->repaired_in = 0;
+    if (!r->rewound) /* it may have become so meanwhile */
+        end_suspicion(r);
 }
 
 /* --- its leader, and who wants to be ---------------------------------------------------------- */

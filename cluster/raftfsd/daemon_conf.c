@@ -36,6 +36,18 @@ static uint32_t take_node(const char **at)
     return id <= NODE_ID_MAX ? (uint32_t)id : 0;
 }
 
+bool daemon_conf_parse_nodes(const char *text, uint32_t ret[NODES_MAX], unsigned *ret_n)
+{
+    unsigned n = 0;
+    do {
+        if (n == NODES_MAX)
+            return false;
+        ret[n] = take_node(&text);
+    } while (ret[n++] != 0 && *text++ == ',');
+    *ret_n = n;
+    return ret[n - 1] != 0 && text[-1] == '\0';
+}
+
 static int need(const struct conf *conf, const char *path, const char *key,
                 const struct conf_entry **ret, struct errmsg *msg)
 {

@@ -50,3 +50,5 @@ struct daemon_conf {
 /* -ERR_CONFIG, and the errors of conf_load. */
 NODISCARD int daemon_conf_load(const char *path, struct daemon_conf *ret, struct errmsg *msg);
 void daemon_conf_finish(struct daemon_conf *c);
+/* Reads a list like "n2,n3". False: the text is something else. */
+bool daemon_conf_parse_nodes(const char *text, uint32_t ret[NODES_MAX], unsigned *ret_n);

@@ -44,6 +44,8 @@ struct options {
     char *conf;
     int parent_fd; /* -1: none */
     gboolean check, version;
+    uint32_t vote_without[NODES_MAX];
+    unsigned n_vote_without;
 };
 
 struct daemon {
@@ -249,10 +251,10 @@ static int daemon_load(struct daemon *d, const char *path, struct errmsg *msg)
     return err == 0 ? start_check_readable(&d->conf, msg) : err;
 }
 
-static int start_node(struct daemon *d, struct errmsg *msg)
+static int start_node(struct daemon *d, const struct options *o, struct errmsg *msg)
 {
     const struct daemon_conf *c = &d->conf;
-    const struct node_config config = {
+    struct node_config config = {
         .cluster = c->cluster,
         .id = c->node,
         .incarnation = d->identity.incarnation,
@@ -277,7 +279,9 @@ static int start_node(struct daemon *d, struct errmsg *msg)
         .write_once_bytes = c->write_once ? WRITE_ONCE_BYTES : 0,
         .snapshot_tick_bytes = c->snapshot_tick_bytes,
         .segment_bytes = c->ca ? 0 : PRIVATE_SEGMENT_BYTES,
+        .n_vote_without = o->n_vote_without,
     };
+    memcpy(config.vote_without, o->vote_without, sizeof(config.vote_without));
     const struct node_env env = {
         .disk = d->disk,
         .net = net_uv_net(host_net(d->host)),
@@ -325,7 +329,7 @@ static void await_addresses(const struct daemon_conf *c)
 
 /* Binds before it opens the node, so that a busy port is noticed first, and listens after that, so
  * that nobody can connect before the node is there. */
-static int daemon_start(struct daemon *d, int parent_fd, struct errmsg *msg)
+static int daemon_start(struct daemon *d, const struct options *o, struct errmsg *msg)
 {
     if (chdir("/") < 0)
         return errmsg_set(msg, err_from_errno(errno), "chdir /: %s", strerror(errno));
@@ -346,15 +350,15 @@ static int daemon_start(struct daemon *d, int parent_fd, struct errmsg *msg)
     d->stores = store_rocks_maker_create();
     d->stores->wake = host_wake;
     d->stores->wake_arg = d->host;
-    if (parent_fd >= 0)
-        err = host_watch_parent(d->host, parent_fd, msg);
+    if (o->parent_fd >= 0)
+        err = host_watch_parent(d->host, o->parent_fd, msg);
     warn_of_loopback(&d->conf);
     for (unsigned i = 0; i < d->conf.n_listen && err == 0; i++)
         err = net_uv_bind(host_net(d->host), d->conf.listen[i], msg);
     if (err == 0 && d->tls) /* The directories of a private store are only copied together. */
         err = identity_start(d->conf.data, rng_next(&d->rng) | 1, &d->identity, msg);
     if (err == 0)
-        err = start_node(d, msg);
+        err = start_node(d, o, msg);
     if (err == 0)
         err = activity_service_create(&d->conf, d->host, d->node, &d->activity, msg);
     if (err == 0)
@@ -465,7 +469,7 @@ static int daemon_run(const struct options *o)
             log_to(-1); /* syslog(3) leads there, too, with levels */
         for (unsigned i = 0; i < d.conf.n_warnings; i++)
             log_event(LOG_WARN, "%s", d.conf.warnings[i].text);
-        err = daemon_start(&d, o->parent_fd, &msg);
+        err = daemon_start(&d, o, &msg);
     }
     if (err < 0) {
         errmsg_set(&msg, err, "%s%s", msg.text[0] ? msg.text : err_text(err), lack_remedy(err));
@@ -499,12 +503,15 @@ static int usage(const char *text)
 int main(int argc, char **argv)
 {
     struct options o = {.parent_fd = -1};
+    g_autofree char *vote_without = NULL;
     const GOptionEntry entries[] = {
         {"conf", 'c', 0, G_OPTION_ARG_FILENAME, &o.conf, "Configuration of this node", "FILE"},
         {"check", 0, 0, G_OPTION_ARG_NONE, &o.check,
          "Check configuration, certificates and data directory, then exit", NULL},
         {"parent-fd", 0, 0, G_OPTION_ARG_INT, &o.parent_fd,
          "Exit when the pipe on this descriptor is closed", "N"},
+        {"vote-without", 0, 0, G_OPTION_ARG_FILENAME, &vote_without,
+         "After going back in time, do not wait for these lost nodes", "nID,..."},
         {"version", 0, 0, G_OPTION_ARG_NONE, &o.version, "Print the version and exit", NULL},
         {NULL},
     };
@@ -525,6 +532,8 @@ int main(int argc, char **argv)
         g_autofree char *text = g_strdup_printf("unexpected argument \"%s\"", argv[1]);
         return usage(text);
     }
+    if (vote_without && !daemon_conf_parse_nodes(vote_without, o.vote_without, &o.n_vote_without))
+        return usage("--vote-without: expected names of nodes, e.g. n2,n3");
     if (!o.conf)
         return usage("no configuration given: raftfsd -c FILE");
     int status = daemon_run(&o);

@@ -7,7 +7,7 @@ survey_lib = static_library('survey',
   'health/health_certs.c', 'health/health_delegation.c', 'health/health_evicted.c', 'health/health_heal.c', 'health/health_jobs.c',
   'health/health_pages.c', 'health/health_redundancy.c', 'health/health_scrub.c', 'health/health_zones.c',
   'health/health_mounts.c', 'health/health_refused.c', 'health/health_settings.c', 'health/health_slow.c',
-  'health/redundancy.c', 'health/unready.c',
+  'health/health_rewound.c', 'health/redundancy.c', 'health/unready.c',
   include_directories: root, implicit_include_directories: false, dependencies: [client_dep, base_dep])
 survey_dep = declare_dependency(link_with: survey_lib, include_directories: root,
   dependencies: [client_dep, base_dep])

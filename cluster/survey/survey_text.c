@@ -6,9 +6,18 @@
 #include "cluster/survey/snapshot_list.h"
 #include "cluster/survey/status_replicas.h"
 #include "cluster/survey/survey.h"
+#include "cluster/survey/health/health_rewound.h"
 #include "cluster/survey/health/health_slow.h"
 #include "cluster/survey/health/unready.h"
 #include "cluster/survey/zone_list.h"
+
+static bool has_node_that_went_back(const struct survey *s)
+{
+    for (unsigned i = 0; i < s->groups.n_nodes; i++)
+        if (node_went_back(&s->groups.nodes[i]))
+            return true;
+    return false;
+}
 
 static void head_text(const struct survey *s, GString *out)
 {
@@ -32,7 +41,9 @@ static void head_text(const struct survey *s, GString *out)
                                    ? "; an election should end this in a few seconds"
                                    : ", a quorum needs more than half");
         const bool all_answer = up == s->n;
-        if (lost > 0)
+        if (has_node_that_went_back(s))
+            g_string_append(out, "a node has gone back in time: see raftfsctl health\n");
+        else if (lost > 0)
             g_string_append_printf(
                 out, "%u of them %s damaged and cannot vote before %s repaired; %s\n", s->n_suspect,
                 s->n_suspect == 1 ? "is" : "are", s->n_suspect == 1 ? "it is" : "they are",

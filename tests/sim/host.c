@@ -94,6 +94,10 @@ static void env_log(void *ctx, int level, const char *text)
     unsigned gid;
     trace_line(sn->sim, "n%u %s", sn->id, text);
     CHECK(sn->sim, !strstr(text, "data-lost"), "n%u says %s", sn->id, text);
+    if (g_str_has_prefix(text, "went-back")) {
+        CHECK(sn->sim, sn->went_back || sn->log_was_damaged, "n%u says %s", sn->id, text);
+        sn->went_back = true;
+    }
     if (sn->sim->on_log)
         sn->sim->on_log(sn, text);
     pages_logged(sn, text);
@@ -370,7 +374,7 @@ void host_start(struct sim_node *sn)
     struct node_peer_config peers[SIM_NODES];
     for (unsigned i = 0; i < sn->n_peers; i++)
         peers[i] = (struct node_peer_config){sn->peers[i], sim_node(s, sn->peers[i])->address};
-    const struct node_config config = {
+    struct node_config config = {
         .cluster = SIM_CLUSTER,
         .id = sn->id,
         .incarnation = (sn->wiped ? 2000 : 1000) + sn->id,
@@ -399,7 +403,9 @@ void host_start(struct sim_node *sn)
         .snapshot_tick_bytes = s->profile.snap_tick,
         .fixed_groups = true,
         .level_max = level_max(sn),
+        .n_vote_without = sn->n_vote_without,
     };
+    memcpy(config.vote_without, sn->vote_without, sizeof(config.vote_without));
     const struct node_env env = {
         .disk = &sn->disk->disk,
         .net = sn->net,

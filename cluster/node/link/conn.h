@@ -42,6 +42,7 @@ struct conn {
     uint64_t machine;    /* net_peer */
     bool is_remote;      /* net_peer */
     uint64_t sent;       /* bytes of all frames */
+    uint64_t told_life, told_count; /* of a member's link: the last LIFE (member/lives.h) */
     uint64_t sent_seen, unsent_seen; /* of a client, when link/meter.c last looked */
 
     /* Detours (reroute.h, forward.h). A probe and a forwarded connection are never greeted. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/member/leave.h"
 #include "cluster/node/member/fitness.h"
+#include "cluster/node/member/lives.h"
 
 /* Is the group still ours to hand over, or without a leader that we know of? */
 static bool waits(const struct group *g)
@@ -26,6 +27,7 @@ void leave_tick(struct node *n)
         return;
     for (guint i = 0; i < n->groups->len; i++)
         busy |= waits(g_ptr_array_index(n->groups, i));
+    busy = busy || lives_flush(n);
     if (busy && n->now - n->leave_at < n->config.election_ticks)
         return;
     void (*left)(void *ctx) = n->left;

@@ -70,7 +70,7 @@ int quarantine_set_aside(struct disk *d, const char *data_dir, uint64_t incarnat
 {
     /* The mark goes last, so that a directory that is half moved does not start. */
     const char *mark = file_names[QUARANTINE_REFUSED];
-    const char *const names[] = {"incarnation", "members", "wal", "groups", mark};
+    const char *const names[] = {"incarnation", "members", "lives", "wal", "groups", mark};
     if (!has(d, data_dir, mark))
         return 0;
     g_autofree char *parent = g_strdup_printf("%s/" ASIDE_DIR, data_dir);

@@ -68,6 +68,12 @@ void replicas_remember(struct node *n, const struct wal_group *w)
     all->groups[all->n_groups++] = *w;
 }
 
+bool replicas_has_log(const struct node *n, uint32_t gid)
+{
+    const struct wal_group *w = logged(&n->waiting, gid);
+    return w && !w->suspect;
+}
+
 /* The group's replica is here now, and has taken up what was logged. */
 static void replicas_forget(struct node *n, uint32_t gid)
 {

@@ -35,6 +35,8 @@ bool replicas_is_done(const struct node *n); /* nothing is missing, as far as is
 /* Keeps what the log holds of a group that has no replica here, until one is made. Takes the
  * entries over. */
 void replicas_remember(struct node *n, const struct wal_group *w);
+/* Does the log hold a sound replica of this group that is still to be opened? */
+bool replicas_has_log(const struct node *n, uint32_t gid);
 /* The log was lost, and with it what it held of groups that lived here once. So each group without
  * a replica here is marked as suspect in the log. False: all were marked already. */
 bool replicas_doubt_others(struct node *n);

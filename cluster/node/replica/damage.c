@@ -252,11 +252,15 @@ static const char *lost_of(const struct node *n)
     return arena_printf(&((struct node *)n)->memory, "%s/groups/lost", n->config.data_dir);
 }
 
+bool damage_hits_all(const struct node *n, const struct wal_recovery *rec)
+{
+    return rec->all_damaged || (rec->n_groups == 0 && n->met_before);
+}
+
 void damage_mark(struct node *n, struct wal_recovery *rec)
 {
     g_strlcpy(n->damage, rec->text, sizeof(n->damage));
-    n->log_lost = rec->all_damaged || (rec->n_groups == 0 && n->met_before) ||
-                  is_there(n->env.disk, lost_of(n));
+    n->log_lost = damage_hits_all(n, rec) || is_there(n->env.disk, lost_of(n));
     for (size_t i = 0; i < rec->n_groups; i++) {
         struct wal_group *w = &rec->groups[i];
         if (!w->damaged)
@@ -330,20 +334,23 @@ int damage_judge(struct group *g, const struct wal_group **w, struct wal_group *
     return 0;
 }
 
-void damage_house(struct node *n)
+bool damage_covers_absent_groups(struct node *n)
 {
     struct group *g0 = node_group(n, 0);
     struct raft_status s;
-    if (!n->log_lost)
-        return;
     raft_get_status(g0->raft, &s);
-    if (s.suspect || s.leader == RAFT_NONE || g0->applied < s.commit || !replicas_is_done(n))
-        return;
-    /* The marks of the other groups take the file's place once they are durable. They are in the
-     * next log write, not in the one that is under way. */
+    if (s.suspect || s.leader == RAFT_NONE || g0->applied < s.commit ||
+        g0->applied_term < s.term || !replicas_is_done(n))
+        return false;
+    /* The marks are in the next log write, not in the one that is under way. */
     if (replicas_doubt_others(n))
         n->doubts_logged = n->n_logged + n->log_busy + 1;
-    if (n->n_logged < n->doubts_logged)
+    return n->n_logged >= n->doubts_logged;
+}
+
+void damage_house(struct node *n)
+{
+    if (!n->log_lost || !damage_covers_absent_groups(n))
         return;
     int err = n->env.disk->ops->remove(n->env.disk, lost_of(n));
     n->log_lost = err < 0 && err != -ERR_NOT_FOUND;

@@ -18,7 +18,7 @@
  *       -> the start is refused, and nothing is touched
  *
  * Damage to the last batch of the log looks like a write that a crash has torn, and so does an old
- * copy of the files: the replica starts as ever. If it lacks entries that it has acknowledged to
+ * copy of the files that no peer can tell from the real ones (rewound.h): the replica starts as ever. If it lacks entries that it has acknowledged to
  * the present leader, the core finds out (raft_persist.doubted). The replica is suspect from then
  * on, and keeps its log up to what is committed.
  *
@@ -46,6 +46,11 @@
 /* At the start, before any group is opened: marks the damaged groups, and drops their entries from
  * rec. */
 void damage_mark(struct node *n, struct wal_recovery *rec);
+/* Is the log gone, or damaged in a way that names no group? */
+bool damage_hits_all(const struct node *n, const struct wal_recovery *rec);
+/* Once group 0 has caught up, marks each group without a replica here as suspect in the log. True: those
+ * marks are durable, so a group that the log does not know is a new one. */
+bool damage_covers_absent_groups(struct node *n);
 
 /* Is this error of a store one of reading or of a checksum? */
 bool damage_shows(int err);

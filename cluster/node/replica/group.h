@@ -47,6 +47,7 @@ struct hold;
 struct snapshot_server;
 struct reclaim;
 struct member_change;
+struct log_poll;
 struct move_verify;
 struct page_repair;
 struct readiness;
@@ -139,6 +140,7 @@ struct group {
     struct rebuild *rebuild; /* NULL unless that is under way; `store` may be NULL then */
     struct page_repair *page_repair;
     struct move_verify *move_verify;
+    struct log_poll *log_poll; /* rewound.c; NULL: none */
     struct refill *refill;
     struct refill_offers *refill_offers;
     struct transfer_room *transfer_room;

@@ -423,6 +423,7 @@ static int finish_writer(struct recovery *r, struct recovered *ret)
     commit_pending(r);
     replay_check(&r->replay);
     ret->number = again ? r->pending_number : MAX(r->expected, 1);
+    ret->last_number = MAX(r->expected, 1) - 1;
     ret->version = MAX(r->version, WAL_VERSION_PLAIN);
     ret->skipped = r->skipped[0] != 0;
     if (r->mode == RECOVER_EXACT && ret->skipped && !replay_is_whole(&r->replay))

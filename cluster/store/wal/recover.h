@@ -16,6 +16,7 @@
 struct recovered {
     struct wal_states states; /* as of the end of the batch before `number` */
     uint64_t number;          /* of the next batch */
+    uint64_t last_number;     /* of the last batch found; 0: none */
     uint32_t version;         /* of the format, for the next segment */
     struct enc again;         /* records of the last batch found, to be written again */
     GArray *unused;           /* uint64_t seq of files that hold nothing */

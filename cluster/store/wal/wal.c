@@ -65,6 +65,7 @@ static int open_pool(struct wal *w, struct recovered *found, struct errmsg *msg)
     w->written = found->states;
     found->states = (struct wal_states){0};
     w->number = found->number;
+    w->count = found->last_number;
     w->version = found->version;
     w->queue = found->again;
     found->again = (struct enc){0};
@@ -272,6 +273,11 @@ void wal_repaired(struct wal *w, uint32_t gid)
 {
     const struct record r = {.type = WAL_RECORD_SUSPECT, .gid = gid};
     add(w, &r);
+}
+
+uint64_t wal_count(const struct wal *w)
+{
+    return w->count;
 }
 
 size_t wal_queued_bytes(const struct wal *w)

@@ -138,6 +138,10 @@ void wal_restate_groups(struct wal *w, bool restate);
 void wal_join(struct wal *w);
 void wal_joined(struct wal *w);
 
+/* The number of batches that have become durable since the log was made. Opening does not raise it. Once
+ * a submit is done, no crash lowers it. */
+uint64_t wal_count(const struct wal *w);
+
 size_t wal_queued_bytes(const struct wal *w);
 /* done(arg, -ERR_NO_SPACE) is the one error that may be retried: no segment could be allocated,
  * what was acknowledged is untouched and what was not written is still queued; submit again when

@@ -12,6 +12,7 @@ struct wal {
     struct wal_states queued;  /* as of the end of the queue: what the next record must follow */
     struct wal_states written; /* as of the last batch built: what a new segment begins with */
     uint64_t number;           /* of the next batch */
+    uint64_t count;            /* wal_count */
     uint32_t version;          /* of the format, for the next segment */
     int failed;                /* 0, or what every submit answers from now on */
     bool full;                 /* the last allocation failed for lack of space */

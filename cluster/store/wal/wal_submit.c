@@ -156,6 +156,7 @@ static void on_synced(void *arg, int err)
         return;
     w->sides.writing = false;
     if (w->failed == 0) {
+        w->count = w->number - 1;
         w->sealed_done += w->batch_bytes;
         w->position += w->batch_bytes;
         cut_older(w);

@@ -145,6 +145,7 @@ static bool is_said_elsewhere(const struct status_node *n)
         "the new leader's",
         "damaged:",
         "damaged store",
+        "went back in time:",
         "receiving a snapshot",
         "the disk is nearly full",
         "the disk is full",

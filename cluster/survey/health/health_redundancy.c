@@ -3,6 +3,7 @@
 
 #include "cluster/survey/detours.h"
 #include "cluster/survey/health/health_refused.h"
+#include "cluster/survey/health/health_rewound.h"
 #include "cluster/survey/health/health_zones.h"
 #include "cluster/survey/health/unready.h"
 #include "cluster/survey/records.h"
@@ -148,6 +149,8 @@ static void judge_replicas(const struct health_view *v, GArray *first, GArray *r
         bool store = u->state == REPLICA_DAMAGED || replica_is_halted(u->state);
         if (!u->answers && status_node(v->groups, u->node))
             continue; /* judge_presence has said why */
+        if (u->state == REPLICA_SUSPECT && node_went_back(status_node(v->groups, u->node)))
+            continue; /* health_rewound has */
         g_autoptr(GString) text = g_string_new(NULL);
         unready_describe(u, text);
         if (u->state == REPLICA_DOWN)
@@ -374,6 +377,8 @@ void health_redundancy(const struct health_view *v, GArray *first, GArray *rest)
 {
     for (unsigned i = 0; i < v->n; i++)
         judge_presence(v, i, first, rest);
+    for (unsigned i = 0; i < v->n; i++)
+        health_rewound(&v->nodes[i], first);
     judge_replicas(v, first, rest);
     for (unsigned i = 0; i < v->n; i++)
         judge_links(v, i, first);

@@ -111,10 +111,16 @@ TEST(one_of_two_nodes_is_repaired_from_the_other)
     }
 }
 
-/* As after damage to the last batch, which looks like a torn one. */
+static bool is_no_count(void *ctx, unsigned from, unsigned to, const struct frame *f)
+{
+    return f->type != MSG_life;
+}
+
+/* As after damage to the last batch, which looks like a torn one, and of which no peer has heard yet. */
 TEST(a_log_without_its_last_entries_is_repaired_once_a_leader_tells_what_it_had)
 {
     struct cluster *c = cluster_create(&(struct cluster_options){.n = 3});
+    c->watch = is_no_count;
     struct test_client *k = client_at_leader(c, ROLE_CLIENT);
     uint64_t session = client_open_session(k);
     unsigned id = cluster_leader(c) % 3 + 1;

@@ -4,7 +4,8 @@ raft_group_lib = static_library('raft_group', 'group.c', 'group_check.c', 'group
 raft_group_dep = declare_dependency(link_with: raft_group_lib, dependencies: raft_print_dep)
 
 foreach name, more : {'beat': ['lone.c'], 'lease': ['lone.c'], 'log': [], 'progress': [], 'quorum': [], 'random': [],
-                      'step': ['lone.c'], 'relay': ['lone.c', 'leader.c'], 'thrift': ['lone.c', 'leader.c']}
+                      'step': ['lone.c'], 'rewind': ['lone.c'],
+                      'relay': ['lone.c', 'leader.c'], 'thrift': ['lone.c', 'leader.c']}
   test('raft-' + name,
     executable('raft-' + name, [name + '.c'] + more,
       implicit_include_directories: false, dependencies: [raft_group_dep, t_dep]),

@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cluster/survey/health/health_rewound.h"
+
+#include "cluster/base/text/key_text.h"
+#include "cluster/survey/health/finding.h"
+
+#define AWAITS "awaits_n"
+
+bool node_went_back(const struct status_node *n)
+{
+    return n && n->reply && status_counter(n->reply, "went_back", 0) > 0;
+}
+
+/* It reads the counters' names, because the list of members may be as old as the node's data. */
+static unsigned list_awaited(const struct status_node *n, uint32_t ret[NODES_MAX])
+{
+    unsigned count = 0;
+    for (uint32_t i = 0; i < n->reply->n_counters && count < NODES_MAX; i++) {
+        const struct bytes name = n->reply->counters[i].name;
+        if (!bytes_has_prefix(name, bytes_str(AWAITS)))
+            continue;
+        g_autofree char *text = g_strndup((const char *)name.p, name.n);
+        ret[count++] = (uint32_t)g_ascii_strtoull(text + strlen(AWAITS), NULL, 10);
+    }
+    return count;
+}
+
+void health_rewound(const struct status_node *n, GArray *ret)
+{
+    uint32_t awaited[NODES_MAX];
+    if (!node_went_back(n))
+        return;
+    const unsigned count = list_awaited(n, awaited);
+    g_autofree char *names = nodes_text(awaited, count, ", ");
+    g_autofree char *list = nodes_text(awaited, count, ",");
+    g_autofree char *state =
+        count == 0 ? g_strdup("counts for no majority until it has caught up")
+                   : g_strdup_printf("waits for %s, which may have writes that it forgot; if that "
+                                     "data is lost for good, restart n%u with raftfsd "
+                                     "--vote-without=%s, which may lose synced writes",
+                                     names, n->node, list);
+    findings_add(ret, HEALTH_DEGRADED, "went-back", n->node,
+                 "n%u has gone back in time, as after a restore from an image, and %s", n->node,
+                 state);
+}

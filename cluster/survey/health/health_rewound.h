@@ -1,0 +1,10 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* health_rewound.h - nodes that have gone back in time (cluster/node/replica/rewound.h). */
+#pragma once
+
+#include "cluster/survey/health/health.h"
+
+/* `n` may be NULL. */
+bool node_went_back(const struct status_node *n);
+/* Adds a finding if this node has gone back, which names the nodes that it waits for. */
+void health_rewound(const struct status_node *n, GArray *ret);
