@@ -49,9 +49,10 @@ def act():
     global log
     link = socket.socket(socket.AF_UNIX)
     link.connect("actors")
-    log = attempt(lambda: globals().update(opened=os.open(f"{top}/log", os.O_WRONLY | os.O_APPEND))) == "ok" and opened
+    log = os.open(f"{top}/log", os.O_WRONLY | os.O_APPEND)
     for line in link.makefile():
-        link.sendall(f"{attempt(eval, line) if line != 'pid' + chr(10) else os.getpid()}\n".encode())
+        reply = os.getpid() if line == "pid\n" else attempt(eval, line)
+        link.sendall(f"{reply}\n".encode())
     os._exit(0)
 
 class Actor:
@@ -82,7 +83,10 @@ def expect(wanted, actors, line="save()"):
     assert set(got.values()) == {wanted}, f"{line} should give {wanted}: {got}"
 
 def eventually(condition):
-    assert any(condition() or time.sleep(0.05) for _ in range(1200)), "it takes too long"
+    deadline = time.monotonic() + 120
+    while not condition():
+        assert time.monotonic() < deadline, "it takes too long"
+        time.sleep(0.05)  # this is no wait, but the interval of a poll
 
 def shell(command):
     print(command, flush=True)
