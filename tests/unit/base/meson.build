@@ -5,7 +5,9 @@ foreach name : ['addr', 'buf', 'codec', 'conf', 'delay_window', 'detour', 'disk_
       dependencies: t_dep),
     suite: 'unit')
 endforeach
-test('base_periodic', executable('base_periodic', 'periodic.c', dependencies: t_dep), suite: ['unit', 'threads'])
+foreach name : ['periodic', 'task_pool']
+  test('base_' + name, executable('base_' + name, name + '.c', dependencies: t_dep), suite: ['unit', 'threads'])
+endforeach
 # With a clock of its own.
 test('base_busy_poll', executable('base_busy_poll', 'busy_poll.c', dependencies: t_dep), suite: 'unit')
 foreach name : ['tls', 'tls_files']
