@@ -209,7 +209,7 @@ static void suspend_all(struct session_recovery *r, uint64_t session)
         struct vnode *vn = all->pdata[i];
         rollback_discard(vn); /* other mounts may reclaim the old contents now */
         pthread_mutex_lock(&vn->lock);
-        if (vnode_suspend(vn, vnode_has_lockers(vn)))
+        if (vnode_suspend(vn, vnode_has_lockers(vn) || vnode_has_debt(vn)))
             g_ptr_array_add(r->files, TAKE(all->pdata[i]));
         pthread_mutex_unlock(&vn->lock);
     }

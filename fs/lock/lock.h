@@ -5,6 +5,7 @@
  */
 #pragma once
 
+#include "fs/lock/debt.h"
 #include "fs/lock/owners.h"
 #include "fs/lock/range.h"
 
@@ -25,12 +26,26 @@ void lockers_restore(struct volume *v); /* takes over those in volume.saved */
 
 /* --- lock_recovery.c --- */
 /* Moves the locks on a suspended file from these sessions (uint64_t; NULL: none) to `to`. 0: its owners have all
- * that they were granted; -ENOLCK: they have none; or an error of the cluster. It may be repeated. */
+ * that they were granted; -ENOLCK: they have none, or an unpaid debt is no longer guarded; or an error of the cluster. It may be repeated. */
 NODISCARD int locks_take_over(struct vnode *vn, const GArray *from, uint64_t to);
 
 /* --- lock_delegation.c --- */
 NODISCARD int delegations_start(struct volume *v); /* -EAGAIN */
 void delegations_stop(struct volume *v); /* what cannot be returned ends with the session */
+
+/* Pays the debts of delegations. Any thread calls it, without a mutex of the volume. */
+struct lock_debtor {
+    int (*pay)(void *ctx, fs_ino locked, const struct lock_debt *debt); /* 0 or -EINTR */
+    bool (*is_paid)(void *ctx, const struct lock_debt *debt);           /* sends no request */
+    void *ctx;                                                          /* outlives the volume */
+};
+void locks_set_debtor(struct volume *v, struct lock_debtor debtor); /* before locks_defer */
+/* Before an unlock: leaves its debt to the delegation of the file's locks, which pays before another mount gets one.
+ * may_take: it takes a delegation if no other mount has or awaits a lock. False: the caller must pay. */
+bool locks_defer(struct volume *v, fs_ino ino, const struct lock_debt *debt, bool may_take);
+struct lock_debt locks_deferred(struct volume *v, fs_ino ino); /* what is left to it so far */
+/* With vnode.lock held. A debt counts as a lock when the session ends. */
+bool vnode_has_debt(const struct vnode *vn);
 
 /* --- waiting.c --- */
 struct lock_waits *waiting_create(void);

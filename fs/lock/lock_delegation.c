@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "fs/lock/lock_delegation.h"
 
+#include "cluster/base/task_pool.h"
 #include "cluster/base/thread.h"
 #include "fs/saved/records.h"
 
 #define IDLE_NS        UINT64_C(1000000000)
 #define PATIENCE_MS    3000 /* timeout for returning one, since others may be waiting */
 #define DELEGATION_MAX 1024
+#define PAYERS_MAX     64
 #define ALONE          4   /* uncontended locks and unlocks before a delegation is taken */
 #define ALONE_AGAIN    100 /* additional ones after it was recalled */
 
@@ -17,6 +19,9 @@ struct lock_delegation {
     bool busy;  /* atomic, changed with vnode.lock: a thread writes the row, and the others wait */
     bool given; /* vnode.lock: it is committed, and the list is newer than the row */
     bool due;   /* delegations.lock: to be returned at once */
+    bool is_handed_over;   /* delegations.lock: to the payers */
+    struct lock_debt debt; /* vnode.lock */
+    _Atomic bool has_debt; /* the same, for the thread that returns them */
     struct cache_ask ask;
     struct promise promise;
     uint64_t used_ns;               /* atomic */
@@ -28,7 +33,9 @@ struct delegations {
     pthread_t thread;
     bool has_thread;
     struct client_cancel never;
-    pthread_mutex_t lock; /* a leaf */
+    struct lock_debtor debtor;
+    struct task_pool *payers; /* by inode: return those with a debt, which may take long */
+    pthread_mutex_t lock;     /* a leaf */
     pthread_cond_t wake;
     GQueue all;
     bool stopping;
@@ -117,6 +124,76 @@ void lock_delegation_resolve(struct vnode *vn, GArray *list, uint64_t session)
         g_array_append_vals(list, d->list->data, d->list->len);
 }
 
+/* --- debts ------------------------------------------------------------------------------------ */
+
+static void set_debt(struct lock_delegation *d, struct lock_debt debt)
+{
+    d->debt = debt;
+    d->has_debt = debt.scope != DEBT_NONE;
+}
+
+bool vnode_has_debt(const struct vnode *vn)
+{
+    return vn->locks && vn->locks->delegation && vn->locks->delegation->has_debt;
+}
+
+static struct lock_debt debt_of(struct vnode *vn)
+{
+    pthread_mutex_lock(&vn->lock);
+    const struct lock_debt debt =
+        vnode_has_debt(vn) ? vn->locks->delegation->debt : (struct lock_debt){0};
+    pthread_mutex_unlock(&vn->lock);
+    return debt;
+}
+
+struct lock_debt locks_deferred(struct volume *v, fs_ino ino)
+{
+    struct vnode *vn CLEANUP(vnode_put) = vnode_find(v, ino);
+    return vn ? debt_of(vn) : (struct lock_debt){0};
+}
+
+/* After the end of its session a debt stays, so that each attempt of the recovery treats the delegation alike. */
+static int pay_debt(struct vnode *vn)
+{
+    const struct lock_debtor *debtor = &vn->v->delegations->debtor;
+    const struct lock_debt debt = debt_of(vn);
+    if (debt.scope == DEBT_NONE)
+        return 0;
+    int rc = debtor->pay(debtor->ctx, vn->ino, &debt);
+    if (rc == 0)
+        rc = volume_sync(vn->v);
+    if (rc && rc != -EIO) /* what a write-back log has lost cannot land late */
+        return rc;
+    pthread_mutex_lock(&vn->lock);
+    struct lock_delegation *d = locks_of(vn)->delegation;
+    if (d && memcmp(&d->debt, &debt, sizeof(debt)) == 0 && !vn->suspended &&
+        client_session(vn->v->client) == d->session)
+        set_debt(d, (struct lock_debt){0});
+    pthread_mutex_unlock(&vn->lock);
+    return 0;
+}
+
+bool lock_delegation_owes(struct vnode *vn)
+{
+    const struct lock_debtor *debtor = &vn->v->delegations->debtor;
+    const struct lock_debt debt = debt_of(vn);
+    return debt.scope != DEBT_NONE && !debtor->is_paid(debtor->ctx, &debt);
+}
+
+GArray *lock_delegation_move(struct vnode *vn, uint64_t session)
+{
+    struct lock_delegation *d = vn->locks->delegation;
+    d->session = session;
+    d->promise = (struct promise){0}; /* so it grants nothing more */
+    return d->list;
+}
+
+void locks_set_debtor(struct volume *v, struct lock_debtor debtor)
+{
+    if (v->delegations)
+        v->delegations->debtor = debtor;
+}
+
 /* --- returning -------------------------------------------------------------------------------- */
 
 /* Always writes the row, so that an abandoned request to take the delegation fails its compare. */
@@ -167,11 +244,25 @@ static bool is_idle(const struct lock_delegation *d, uint64_t now_ns)
     return now_ns >= __atomic_load_n(&d->used_ns, __ATOMIC_RELAXED) + IDLE_NS;
 }
 
-int lock_delegation_return(struct vnode *vn)
+/* Its session has ended, and no recovery needs it. */
+static bool is_void(const struct lock_delegation *d)
+{
+    struct vnode *vn = d->vn;
+    const uint64_t session = volume_session(vn->v);
+    pthread_mutex_lock(&vn->lock);
+    const bool is = session != d->session && !vn->suspended;
+    pthread_mutex_unlock(&vn->lock);
+    return is;
+}
+
+/* Without may_pay it leaves a delegation that has a debt. */
+static int return_delegation(struct vnode *vn, bool may_pay)
 {
     int rc;
     pthread_mutex_lock(&vn->lock);
     struct lock_delegation *d = wait_idle(vn, &rc);
+    if (d && d->has_debt && !may_pay)
+        d = NULL;
     if (d) {
         __atomic_store_n(&d->busy, true, __ATOMIC_RELAXED);
         d->promise = (struct promise){0}; /* an abandoned request may still write the row */
@@ -181,12 +272,29 @@ int lock_delegation_return(struct vnode *vn)
     pthread_mutex_unlock(&vn->lock);
     if (!d)
         return rc;
+    rc = pay_debt(vn);
+    /* Only a recovery changes the session, and only while there is a debt. */
+    pthread_mutex_lock(&vn->lock);
+    pthread_mutex_lock(&vn->v->delegations->lock);
+    d->due = false; /* so that other recalls come first if this fails */
+    pthread_mutex_unlock(&vn->v->delegations->lock);
+    const uint64_t session = d->session;
+    const bool has_debt = d->has_debt;
+    pthread_mutex_unlock(&vn->lock);
     /* The list of a deleted file is void. That of an ended session is needed until it is recovered. */
-    rc = volume_session(vn->v) == d->session ? give_back(d) : -EIO;
-    bool over = rc == 0 || rc == -ESTALE || (volume_session(vn->v) != d->session && !vn->suspended);
+    if (rc == 0 && has_debt)
+        rc = vnode_await_recovery(vn) ?: -EIO;
+    else if (rc == 0)
+        rc = volume_session(vn->v) == session ? give_back(d) : -EIO;
+    bool over = rc == 0 || rc == -ESTALE || is_void(d);
     __atomic_store_n(&d->used_ns, 0, __ATOMIC_RELAXED); /* if it failed, retry soon */
     end(d, over);
     return over ? 0 : rc;
+}
+
+int lock_delegation_return(struct vnode *vn)
+{
+    return return_delegation(vn, true);
 }
 
 /* --- taking ------------------------------------------------------------------------------------- */
@@ -244,6 +352,44 @@ int lock_delegation_take(struct vnode *vn, struct locks *l, uint64_t session)
     return rc;
 }
 
+static bool add_debt(struct vnode *vn, const struct lock_debt *debt, uint64_t session)
+{
+    pthread_mutex_lock(&vn->lock);
+    struct lock_delegation *d = locks_of(vn)->delegation;
+    const bool adds = d && !d->busy && stands(d, session);
+    if (adds) {
+        struct lock_debt sum = d->debt;
+        lock_debt_add(&sum, debt);
+        set_debt(d, sum);
+    }
+    pthread_mutex_unlock(&vn->lock);
+    return adds;
+}
+
+/* Not soon after a recall, since the other mount is likely to come back. */
+static bool take_for_debt(struct vnode *vn, uint64_t session)
+{
+    g_autoptr(GArray) list = g_array_new(FALSE, FALSE, sizeof(struct range));
+    struct locks l = {.list = list};
+    pthread_mutex_lock(&vn->lock);
+    const bool may = locks_of(vn)->alone >= 0 && !locks_of(vn)->delegation && !vn->suspended;
+    pthread_mutex_unlock(&vn->lock);
+    return may && cache_is_promised(vn->v->cache, clock_boot_ns()) &&
+           locks_read(vn->v, vn->ino, &l) == 0 && list->len > 0 && !ranges_are_delegated(list) &&
+           ranges_only_of(list, session) && l.waiters.n == 0 &&
+           lock_delegation_take(vn, &l, session) == 0;
+}
+
+bool locks_defer(struct volume *v, fs_ino ino, const struct lock_debt *debt, bool may_take)
+{
+    struct vnode *vn CLEANUP(vnode_put) = vnode_find(v, ino);
+    const uint64_t session = volume_session(v);
+    if (!vn || !v->delegations)
+        return false;
+    return add_debt(vn, debt, session) ||
+           (may_take && take_for_debt(vn, session) && add_debt(vn, debt, session));
+}
+
 /* --- the thread that returns them ------------------------------------------------------------- */
 
 static void on_recall(void *ctx, const struct change *change)
@@ -263,26 +409,25 @@ static GList *find_due(const struct delegations *all, uint64_t now_ns)
 {
     for (GList *l = all->all.head; l; l = l->next) {
         const struct lock_delegation *d = l->data;
-        if (!__atomic_load_n(&d->busy, __ATOMIC_RELAXED) && (d->due || is_idle(d, now_ns)))
+        if (!__atomic_load_n(&d->busy, __ATOMIC_RELAXED) && (!d->is_handed_over || all->stopping) &&
+            (d->due || is_idle(d, now_ns)))
             return l;
     }
     return NULL;
 }
 
-/* 0: none. Recalled ones come first, because another mount is waiting. The one chosen moves to the
+/* NULL: none. Recalled ones come first, because another mount is waiting. The one chosen moves to the
  * end of the queue, so that an unreachable group does not block the others. */
-static fs_ino next_due(struct delegations *all)
+static struct lock_delegation *next_due(struct delegations *all)
 {
     GList *l = find_due(all, 0);
     if (!l)
         l = find_due(all, all->stopping ? UINT64_MAX : clock_mono_ns());
     if (!l)
-        return 0;
-    struct lock_delegation *d = l->data;
-    d->due = false;
+        return NULL;
     g_queue_unlink(&all->all, l);
     g_queue_push_tail_link(&all->all, l);
-    return d->vn->ino;
+    return l->data;
 }
 
 static void wait_due(struct delegations *all)
@@ -297,15 +442,54 @@ static void wait_due(struct delegations *all)
  * due. */
 static int return_next(struct delegations *all)
 {
-    fs_ino ino = next_due(all);
-    if (!ino)
+    struct lock_delegation *d = next_due(all);
+    if (!d)
         return 1;
+    const fs_ino ino = d->vn->ino;
+    if (d->has_debt && !all->stopping) {
+        d->is_handed_over = true;
+        task_pool_push(all->payers, ino);
+        return 0;
+    }
+    const bool may_pay = all->stopping;
     pthread_mutex_unlock(&all->lock);
     struct vnode *vn = vnode_get(all->v, ino);
-    int rc = lock_delegation_return(vn);
+    int rc = return_delegation(vn, may_pay);
     vnode_put(vn);
     pthread_mutex_lock(&all->lock);
     return rc;
+}
+
+static bool is_due(struct vnode *vn, bool if_idle)
+{
+    pthread_mutex_lock(&vn->lock);
+    const struct lock_delegation *d = locks_of(vn)->delegation;
+    pthread_mutex_lock(&vn->v->delegations->lock);
+    const bool is = d && (d->due || (if_idle && is_idle(d, clock_mono_ns())));
+    pthread_mutex_unlock(&vn->v->delegations->lock);
+    pthread_mutex_unlock(&vn->lock);
+    return is;
+}
+
+/* Unless another mount waits, programs here may go on locking while the debt is paid. */
+static void pay_and_return(void *delegations, uint64_t ino)
+{
+    struct delegations *all = delegations;
+    struct vnode *vn CLEANUP(vnode_put) = vnode_get(all->v, ino);
+    volume_thread_cancel(&all->never);
+    (void)volume_thread_patience(PATIENCE_MS);
+    int rc = is_due(vn, false) ? 0 : pay_debt(vn);
+    if (rc == 0 && is_due(vn, true))
+        rc = lock_delegation_return(vn);
+    if (rc)
+        (void)!volume_backoff(UINT_MAX);
+    pthread_mutex_lock(&vn->lock);
+    pthread_mutex_lock(&all->lock);
+    if (locks_of(vn)->delegation)
+        locks_of(vn)->delegation->is_handed_over = false;
+    pthread_cond_signal(&all->wake);
+    pthread_mutex_unlock(&all->lock);
+    pthread_mutex_unlock(&vn->lock);
 }
 
 static void *delegations_main(void *arg)
@@ -356,6 +540,7 @@ int delegations_start(struct volume *v)
     }
     pthread_mutex_init(&all->lock, NULL);
     pthread_cond_init(&all->wake, NULL);
+    all->payers = task_pool_create(PAYERS_MAX, pay_and_return, all);
     v->delegations = all;
     int rc = restore(v);
     if (rc)
@@ -374,6 +559,7 @@ void delegations_stop(struct volume *v)
     if (!all)
         return;
     change_unsubscribe(v->changes, on_recall, all);
+    task_pool_stop(all->payers);
     pthread_mutex_lock(&all->lock);
     all->stopping = true;
     pthread_cond_signal(&all->wake);
@@ -384,6 +570,7 @@ void delegations_stop(struct volume *v)
         d->vn->locks->delegation = NULL;
         lock_delegation_free(d);
     }
+    task_pool_destroy(all->payers);
     client_cancel_finish(&all->never);
     pthread_cond_destroy(&all->wake);
     pthread_mutex_destroy(&all->lock);

@@ -11,6 +11,8 @@
  * - when a process here must wait for a lock, since lock.c waits only on the row;
  * - when nothing has been locked or unlocked for a second.
  *
+ * An unlock may leave it a debt (debt.h), which is paid before the list is written back.
+ *
  * Two mounts never grant conflicting locks: while the row names a live session, no other mount
  * writes a lock there. The session may end without this mount noticing. So it uses the list only
  * while the cluster's promise to recall the row holds (cache.h), and returns it otherwise.
@@ -54,6 +56,12 @@ bool lock_delegation_is_here(struct vnode *vn, struct locks *l, uint64_t session
 /* With vnode.lock held. If the row's list says that it is delegated to this ended session of the mount, it becomes
  * the list that the mount has. */
 void lock_delegation_resolve(struct vnode *vn, GArray *list, uint64_t session);
+
+/* With vnode.lock held, in a recovery: gives a delegation that has a debt to this session. Returns its list, which the
+ * caller changes and saves. The row must follow. */
+GArray *lock_delegation_move(struct vnode *vn, uint64_t session);
+/* Whether something is still unstored that this file's locks have guarded. */
+bool lock_delegation_owes(struct vnode *vn);
 
 /* After the row was read for a lock or unlock: whether to take a delegation with the next write. Never while
  * the row lists waiters. */

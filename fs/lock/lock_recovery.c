@@ -19,16 +19,33 @@ static bool lists_session(const GArray *list, uint64_t session)
     return false;
 }
 
-/* Changes the row's list into what it shall become. A lock without an owner here would never be released. */
+/* With vnode.lock held. A lock without an owner here would never be released. */
 static void rename_locks(struct vnode *vn, GArray *list, const GArray *from, uint64_t to)
 {
-    pthread_mutex_lock(&vn->lock);
-    for (guint i = 0; i < from->len; i++)
-        lock_delegation_resolve(vn, list, g_array_index(from, uint64_t, i));
     for (guint i = 0; i < list->len; i++) {
         struct range *r = &g_array_index(list, struct range, i);
         if (contains(from, r->session) && locker_exists(vn, r))
             r->session = to;
+    }
+}
+
+/* Changes the row's list into what it shall become. A delegation with a debt stays, to keep other mounts out until that
+ * is paid. */
+static void take_list(struct vnode *vn, GArray *list, const GArray *from, uint64_t to)
+{
+    bool stays = false;
+
+    pthread_mutex_lock(&vn->lock);
+    for (guint i = 0; i < from->len && vnode_has_debt(vn); i++)
+        stays |= ranges_undelegate(list, g_array_index(from, uint64_t, i));
+    if (stays) {
+        rename_locks(vn, lock_delegation_move(vn, to), from, to);
+        lock_delegation_save(vn);
+        ranges_delegate(list, to);
+    } else {
+        for (guint i = 0; i < from->len; i++)
+            lock_delegation_resolve(vn, list, g_array_index(from, uint64_t, i));
+        rename_locks(vn, list, from, to);
     }
     pthread_mutex_unlock(&vn->lock);
 }
@@ -44,7 +61,7 @@ static int take_over_once(struct vnode *vn, const GArray *from, uint64_t to)
     if (rc || lists_session(list, to)) /* an earlier attempt or process has got so far */
         return rc;
     if (from)
-        rename_locks(vn, list, from, to);
+        take_list(vn, list, from, to);
     if (!lists_session(list, to))
         return -ENOLCK;
     /* A program that finds a stale lock file may replace it, and lock the new one. */
@@ -57,7 +74,7 @@ static int take_over_once(struct vnode *vn, const GArray *from, uint64_t to)
 int locks_take_over(struct vnode *vn, const GArray *from, uint64_t to)
 {
     pthread_mutex_lock(&vn->lock);
-    int rc = vnode_has_lockers(vn);
+    int rc = vnode_has_lockers(vn) || vnode_has_debt(vn);
     pthread_mutex_unlock(&vn->lock);
     for (unsigned tries = 0; rc > 0 && (rc = volume_backoff(tries)) == 0; tries++)
         rc = take_over_once(vn, from, to);
@@ -66,5 +83,5 @@ int locks_take_over(struct vnode *vn, const GArray *from, uint64_t to)
     pthread_mutex_lock(&vn->lock);
     rc = vnode_holds_locks(vn) ? -ENOLCK : 0;
     pthread_mutex_unlock(&vn->lock);
-    return rc;
+    return lock_delegation_owes(vn) ? -ENOLCK : rc;
 }

@@ -7,6 +7,7 @@ fs_fixture = static_library('fs_fixture', 'fake_client.c', 'fake_delegation.c', 
 fs_threads = {
   'files': ['*flush*'],
   'change': ['*'],
+  'debts': ['*'],
   'lock_delegation': ['*'],
   'inode_numbers': ['*threads*'],
   'locks': ['*'],
@@ -35,14 +36,14 @@ fs_threads = {
 # Groups promise all that client.h says. These also run on nodes that promise only what is read, or nothing.
 fs_promises = {'files': ['none'], 'model': ['none', 'reads'], 'names': ['none'], 'races': ['none']}
 # These also run with write-back, on all of their mounts or on the first.
-fs_writeback = {'clone': ['all'], 'contention': ['all'], 'inode_numbers': ['all'], 'names': ['first'], 'quota_limits': ['all'], 'quota_usage': ['all'], 'quota_xattrs': ['all'], 'quota_users': ['all'], 'snapshots': ['all'], 'threads': ['all']}
+fs_writeback = {'clone': ['all'], 'debts': ['all'], 'contention': ['all'], 'inode_numbers': ['all'], 'names': ['first'], 'quota_limits': ['all'], 'quota_usage': ['all'], 'quota_xattrs': ['all'], 'quota_users': ['all'], 'snapshots': ['all'], 'threads': ['all']}
 foreach path : [
   'model', 'restored', 'session_recovery', 'snapshot_access', 'snapshot_diff', 'snapshots', 'threads',
   'salvage/damaged_files', 'salvage/salvage',
   'file/files', 'file/pinned', 'file/small_files', 'file/races',
   'tree/names', 'tree/placement', 'tree/privilege', 'tree/snapdir',
   'prefetch/prefetch', 'prefetch/prefetch_model',
-  'lock/lock_delegation', 'lock/locks', 'lock/range', 'lock/waiter_records', 'lock/waiters', 'lock/waiting',
+  'lock/debts', 'lock/lock_delegation', 'lock/locks', 'lock/range', 'lock/waiter_records', 'lock/waiters', 'lock/waiting',
   'orphan/reclaim', 'orphan/refs', 'orphan/unnamed',
   'data/append', 'data/block_lease', 'data/buffer', 'data/content_cache', 'data/contention', 'data/flush_setattr', 'data/holes',
   'data/clone', 'data/outage', 'data/overwrite', 'data/rewrite', 'data/rollback', 'data/rounds',

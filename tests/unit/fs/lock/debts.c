@@ -1,0 +1,156 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A delegation keeps the debt of an unlock, and pays it before another mount gets a lock. */
+#include "cluster/base/clock.h"
+#include "fs/lock/lock_delegation.h"
+#include "tests/unit/fs/volume_t.h"
+
+/* The first mount has w.f open, and has buffered "new" over its "old" under a lock on `guard`. */
+static struct pair w;
+static struct volume_file *guard;
+static _Atomic bool may_pay;
+
+static int pay(void *ctx UNUSED, fs_ino locked UNUSED, const struct lock_debt *debt UNUSED)
+{
+    if (!may_pay)
+        return -EINTR;
+    (void)!inode_flush(w.a.v, w.ino, FLUSH_SYNC);
+    return 0;
+}
+
+static bool is_paid(void *ctx UNUSED, const struct lock_debt *debt UNUSED)
+{
+    return !inode_has_buffers(w.a.v, w.ino);
+}
+
+static int lock(struct mount *m, int type)
+{
+    const struct volume_lock l = {.owner = 1, .end = UINT64_MAX, .type = type};
+    return volume_setlk(m->v, volume_file_ino(guard), &l, false);
+}
+
+static bool defer(bool may_take)
+{
+    const struct lock_debt debt = {.scope = DEBT_EVERYONE, .until_ns = clock_mono_ns()};
+    return locks_defer(w.a.v, volume_file_ino(guard), &debt, may_take);
+}
+
+static void begin(void)
+{
+    mounts_recover = true;
+    may_pay = false;
+    w = patient_pair();
+    w.ino = saved(&w.a, "old");
+    w.f = open_file(w.a.v, w.ino, O_RDWR);
+    guard = create_file(w.a.v, "lock", O_RDWR);
+    locks_set_debtor(w.a.v, (struct lock_debtor){pay, is_paid, NULL});
+    T_OK(lock(&w.a, F_RDLCK));
+    put(w.f, "new", 0);
+}
+
+static void begin_with_debt(void)
+{
+    begin();
+    T_EVENTUALLY(defer(true));
+    T_OK(lock(&w.a, F_UNLCK));
+}
+
+static void end(void)
+{
+    may_pay = true;
+    volume_file_close(guard);
+    pair_end(&w);
+}
+
+TEST(without_a_delegation_the_caller_must_pay)
+{
+    begin();
+    assert_false(defer(false));
+    end();
+}
+
+TEST(no_delegation_is_taken_while_another_mount_has_a_lock)
+{
+    begin();
+    T_OK(lock(&w.b, F_RDLCK));
+    assert_false(defer(true));
+    end();
+}
+
+TEST(another_mount_gets_the_lock_only_after_the_payment)
+{
+    begin_with_debt();
+    T_ERRNO(EAGAIN, lock(&w.b, F_WRLCK));
+    may_pay = true;
+    T_EVENTUALLY(lock(&w.b, F_WRLCK) == 0);
+    assert_string_equal(text_of(w.b.v, w.ino), "new");
+    end();
+}
+
+TEST(an_idle_delegation_pays_by_itself)
+{
+    begin_with_debt();
+    may_pay = true;
+    T_EVENTUALLY(is_paid(NULL, NULL));
+    end();
+}
+
+TEST(a_debt_keeps_other_mounts_out_after_a_time_out)
+{
+    begin_with_debt();
+    fake_time_out(w.a.client);
+    (void)make_file(w.a.v, FS_ROOT, "noticed");
+    T_OK(volume_sync(w.a.v));
+    T_OK(vnode_await_recovery(guard->vn));
+    T_ERRNO(EAGAIN, lock(&w.b, F_WRLCK));
+    may_pay = true;
+    T_EVENTUALLY(lock(&w.b, F_WRLCK) == 0);
+    assert_string_equal(text_of(w.b.v, w.ino), "new");
+    end();
+}
+
+TEST(so_does_a_lock_beside_the_debt)
+{
+    begin();
+    T_EVENTUALLY(defer(true));
+    fake_time_out(w.a.client);
+    may_pay = true;
+    T_OK(volume_fsync(w.f));
+    T_OK(lock_delegation_return(guard->vn));
+    T_ERRNO(EAGAIN, lock(&w.b, F_WRLCK));
+    T_OK(lock(&w.a, F_UNLCK));
+    T_OK(lock(&w.b, F_WRLCK));
+    end();
+}
+
+static void lose_lock_to_rival(void)
+{
+    fake_refuse_session(w.a.client, true);
+    fake_time_out(w.a.client);
+    T_OK(lock(&w.b, F_WRLCK));
+    T_OK(lock(&w.b, F_UNLCK));
+    fake_refuse_session(w.a.client, false);
+}
+
+TEST(an_unpaid_debt_is_lost_if_another_mount_has_had_the_lock_meanwhile)
+{
+    begin_with_debt();
+    lose_lock_to_rival();
+    T_ERRNO(EIO, volume_fsync(w.f));
+    assert_string_equal(text_of(w.b.v, w.ino), "old");
+    end();
+}
+
+TEST(a_debt_whose_writes_are_stored_costs_no_other_buffer)
+{
+    begin_with_debt();
+    T_OK(volume_fsync(w.f));
+    struct volume_file *unrelated = create_file(w.a.v, "unrelated", O_RDWR);
+    T_OK(volume_fsync(unrelated));
+    put(unrelated, "text", 0);
+    lose_lock_to_rival();
+    T_OK(volume_fsync(unrelated));
+    volume_file_close(unrelated);
+    end();
+}
+
+T_MAIN()
