@@ -27,7 +27,8 @@ int eviction_inherit(struct client *c, uint64_t session, uint64_t previous,
                      struct client_cancel *cancel, bool *ret_evicted)
 {
     const struct msg_eviction m = {EVICTION_INHERIT, session, previous};
-    const int r = previous && may_be_evicted(c) ? request(c, &m, UNASKED_MS, cancel) : -ERR_NOT_FOUND;
+    const int r =
+        previous && may_be_evicted(c) ? request(c, &m, UNASKED_MS, cancel) : -ERR_NOT_FOUND;
 
     if (r < 0 && r != -ERR_NOT_FOUND)
         return r;

@@ -246,7 +246,7 @@ const struct fuse_lowlevel_ops *daemon_ops(void); /* ops.c; called once */
 
 /* --- ops_lock.c --- */
 
-extern const struct barrier_ops locks_barrier_ops; /* for a struct volume and a struct request */
+struct unlock_barrier *locks_create_barrier(struct volume *v); /* its callers are requests */
 void ops_lock_fill(struct fuse_lowlevel_ops *ops);
 /* FLUSH: a descriptor was closed, the locks of its process go. 0 or an errno. */
 NODISCARD int locks_closed(struct request *r, fuse_ino_t ino, const struct fuse_file_info *fi);

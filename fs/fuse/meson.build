@@ -18,6 +18,7 @@ executable('raftfs',
   'kcache/revalidator.c',
   'base/caller.c', 'base/caller_privilege.c', 'base/caller_process.c', 'base/heap_trim.c', 'base/interrupt.c',
   'base/held_locks.c', 'base/slots.c', 'base/threads.c', 'base/unlock_barrier.c',
+  'base/barrier_debts.c', 'base/lineage.c', 'base/lock_names.c', 'base/writers.c',
   include_directories: root, implicit_include_directories: false,
   dependencies: [fs_dep, mr_dep, backup_stream_dep, setup_dep, survey_dep, client_dep, http_dep, base_dep, version_dep, fuse, libmount, threads],
   install: true)

@@ -335,6 +335,7 @@ static void op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
         return;
     threads_end_pair(r.d->threads, r.who.pid);
     permission_prepare_sticky(&r);
+    err = err ?: barrier_wait(&r.barrier, &r);
     struct unlink *u = link_race_unlink_begin(&r, parent, name);
     if (err == 0 && !taken(&r, parent, name)) {
         err = volume_unlink(r.d->volume, parent, name, &r.who);
@@ -358,7 +359,7 @@ static void op_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
         return;
     }
     permission_prepare_sticky(&r);
-    int err = volume_rmdir(r.d->volume, parent, name, &r.who);
+    int err = barrier_wait(&r.barrier, &r) ?: volume_rmdir(r.d->volume, parent, name, &r.who);
     if (err == 0) {
         reporter_removed(&r, REMOVED_DIRECTORY, parent, name);
         node_ids_removed(r.d->nodes, r.node, name);
@@ -387,9 +388,11 @@ static void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_
     /* While the caller surely lives: later its pid may be another's. */
     const struct volume_caller submitter = submits ? request_submitter(&r) : r.who;
     permission_prepare_sticky(&r);
+    err = slot_is_repeated() ? 0 : barrier_wait(&r.barrier, &r);
     struct unlink *u = link_race_unlink_begin(&r, new_parent, new_name);
-    err = rename_recorded(r.d->volume, parent, name, new_parent, new_name, flags, &r.who, attempt);
+    err = err ?: rename_recorded(r.d->volume, parent, name, new_parent, new_name, flags, &r.who, attempt);
     if (err == 0) {
+        barrier_note_success(&r.barrier);
         reporter_renamed(&r, parent, name, new_parent, new_name, flags & RENAME_EXCHANGE);
         spec_renamed(r.d, parent, name, new_parent, new_name, &submitter);
     }

@@ -74,9 +74,12 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
     }
     handle_publish(h, fi);
     const bool is_live = h->file && !h->snapshot;
+    barrier_note_open(&r.barrier, ino, fi->fh);
     if (!request_end(&r) ||
-        (is_live ? channel_reply_open(req, fi) : fuse_reply_open(req, fi)) == -ENOENT)
+        (is_live ? channel_reply_open(req, fi) : fuse_reply_open(req, fi)) == -ENOENT) {
+        barrier_forget_open(r.d->barrier, fi->fh);
         handle_unref(h); /* the caller was killed: no RELEASE will come */
+    }
 }
 
 /* Of a file that the kernel does not know by this name yet. */

@@ -12,26 +12,47 @@
 #include "fs/lock/lock.h"
 #include "fs/fuse/base/slots.h"
 
-static bool is_stored(void *volume, uint64_t ino)
+/* --- for the unlock barrier --- */
+
+/* On a full disk, a flush may succeed and leave a rewrite buffered. */
+static uint64_t unstored(void *volume, uint64_t ino, uint64_t written_ns)
 {
-    return ino == BARRIER_TRANSACTIONS ? !volume_is_in_doubt(volume)
-                                       : !inode_has_buffers(volume, ino);
+    if (ino == BARRIER_TRANSACTIONS)
+        return volume_is_in_doubt(volume);
+    struct vnode *vn CLEANUP(vnode_put) = vnode_find(volume, ino);
+    if (!vn)
+        return 0;
+    pthread_mutex_lock(&vn->lock);
+    const bool is_stored = !vnode_is_buffered(vn) ||
+                           (vn->flushed_ns > written_ns && vn->rollback.state != ROLLBACK_DEFERRED);
+    const uint64_t bytes = is_stored ? 0 : MAX(vn->dirty.bytes + vn->flushing.bytes, 1);
+    pthread_mutex_unlock(&vn->lock);
+    return bytes;
 }
 
 /* The file's handles report a failure. */
-static int store(void *request, uint64_t ino, uint64_t handle UNUSED)
+static int store(void *volume, void *request, uint64_t ino, uint64_t handle UNUSED)
 {
-    struct request *r = request;
-
     if (ino == BARRIER_TRANSACTIONS)
-        return volume_await_abandoned(r->d->volume);
-    struct vnode *vn CLEANUP(vnode_put) = vnode_get(r->d->volume, ino);
-    struct vnode *own = request_flushes(r, vn);
+        return volume_await_abandoned(volume);
+    struct vnode *vn CLEANUP(vnode_put) = vnode_get(volume, ino);
+    struct vnode *own = request ? request_flushes(request, vn) : NULL;
     int err = vnode_flush(vn, FLUSH_SYNC);
     if (err == 0 && rollback_is_empty(vn)) /* on a full disk, a rewrite waits for a close */
         err = vnode_flush(vn, FLUSH_CLOSE);
-    (void)request_flushes(r, own);
+    if (request)
+        (void)request_flushes(request, own);
     return err == -EINTR ? err : 0;
+}
+
+static bool defer(void *volume, uint64_t ino, const struct lock_debt *debt, bool is_large)
+{
+    return locks_defer(volume, ino, debt, is_large);
+}
+
+static struct lock_debt deferred(void *volume, uint64_t ino)
+{
+    return locks_deferred(volume, ino);
 }
 
 static bool is_cancelled(void *request UNUSED)
@@ -39,7 +60,26 @@ static bool is_cancelled(void *request UNUSED)
     return volume_backoff(0) < 0;
 }
 
-const struct barrier_ops locks_barrier_ops = {is_stored, store, is_cancelled};
+static int pay(void *barrier, fs_ino locked UNUSED, const struct lock_debt *debt)
+{
+    return barrier_pay(barrier, debt);
+}
+
+static bool is_paid(void *barrier, const struct lock_debt *debt)
+{
+    return barrier_is_paid(barrier, debt);
+}
+
+struct unlock_barrier *locks_create_barrier(struct volume *v)
+{
+    static const struct barrier_ops ops = {unstored, store, defer, deferred, is_cancelled};
+    struct unlock_barrier *b = barrier_create(&ops, v);
+
+    locks_set_debtor(v, (struct lock_debtor){pay, is_paid, b});
+    return b;
+}
+
+/* --- requests --- */
 
 int locks_closed(struct request *r, fuse_ino_t ino, const struct fuse_file_info *fi)
 {
@@ -112,8 +152,6 @@ static void set_lock(fuse_req_t req, fuse_ino_t ino, const struct fuse_file_info
     /* An unlock waits for nobody, so that no signal ends it early. */
     if (!wait || unlock || request_waits(&r, WAITS_FOR_LOCK))
         err = barrier_wait(&r.barrier, &r) ?: lock_owners_setlk(r.d->lock_owners, ino, lock, wait);
-    if (err == 0)
-        barrier_note_grant(&r.barrier);
     locks_thread_report(NULL);
     if (unlock && lock->flock && err == 0)
         (void)lock_owners_set(r.d->lock_owners, ino, lock, 0);

@@ -100,6 +100,7 @@ static enum verdict judge(struct request *r, uint64_t now)
                                      .attempts = r->attempts,
                                      .interrupted = r->interrupted,
                                      .unread = r->d->watch->running->len >= WORKERS_MAX,
+                                     .crowded = r->d->watch->running->len >= WORKERS_MAX / 5 * 4,
                                      .unmounting = fuse_session_exited(r->d->session)};
 
     return interrupt_judge(&wait);
@@ -119,6 +120,8 @@ static void look_at(struct request *r)
         return;
     const uint64_t now = clock_mono_ns();
     const enum verdict verdict = judge(r, now);
+    if (verdict >= VERDICT_ABORT && !r->fired_ns && r->kind != REQUEST_READS && r->waits == WAITS_NOT)
+        barrier_note_abandoned(r->d->barrier, r->who.pid);
     if (verdict == VERDICT_WITHDRAW)
         withdrawal_try(&r->withdrawal);
     if (verdict == VERDICT_ABORT && !r->fired_ns) {
@@ -355,6 +358,8 @@ void request_error(struct request *r, int err)
 {
     ASSERT(err <= 0);
     lock_fence_observe(r->d->fence, channel_request(), channel_request() + 1, -err);
+    if (err == 0)
+        barrier_note_success(&r->barrier);
     if (request_end(r))
         (void)fuse_reply_err(r->req, -err);
 }
@@ -442,6 +447,7 @@ void request_entry(struct request *r, int err, const struct volume_attr *a)
         request_error(r, err);
         return;
     }
+    barrier_note_entry(&r->barrier, a->ino);
     link_race_await(r, a->ino);
     if (r->name)
         spec_remember(r->d, r->dir, r->name, a->ino, 1);
@@ -469,8 +475,10 @@ bool request_created(struct request *r, const struct volume_attr *a,
 
     mtime_mask_record(r->d->kcache, created.ino, REPLY_OTHER, a);
     attr_to_stat(a, &created.attr);
+    barrier_note_open(&r->barrier, a->ino, fi->fh);
     if (request_end(r) && channel_reply_create(r->req, created.ino, &created.attr, fi) != -ENOENT)
         return true;
+    barrier_forget_open(r->d->barrier, fi->fh);
     request_forget(r->d, created.ino, 1);
     return false;
 }

@@ -400,6 +400,7 @@ static void stop(struct server *s)
     relay_destroy(s->relay);
     request_watch_destroy(d->watch);
     jobs_overlay_destroy(s->jobs);
+    barrier_stop(d->barrier);
     if (d->volume)
         volume_close(d->volume);
     synth_table_destroy(d->synthetic);

@@ -153,7 +153,7 @@ int server_create_tables(struct server *s)
     d->threads = threads_create();
     d->lock_owners = lock_owners_create(d->volume, UINT_MAX);
     lock_owners_restore(d->lock_owners, d->saved);
-    d->barrier = barrier_create(&locks_barrier_ops, d->volume);
+    d->barrier = locks_create_barrier(d->volume);
     d->specs = specs_create(d->saved);
     const int no = synth_table_create(d, &d->synthetic);
     return err_from_errno(no < 0 ? -no : -request_watch_create(&d->watch));

@@ -11,9 +11,10 @@ void health_evicted(const struct health_view *v, GArray *ret)
     for (uint32_t i = 0; v->evicted && i < v->evicted->n_all; i++) {
         const struct session_event *mount = &v->evicted->all[i];
         char age[AGE_TEXT_MAX];
-        findings_add(ret, HEALTH_WELL, "evicted-mount", 0,
-                     "%s was evicted %s ago, and refuses all changes; to end that, " EVICTION_REMEDY,
-                     printable_text(&a, mount->name),
-                     age_text(age_of(mount->time / 1000000000, v->now_s), age));
+        findings_add(
+            ret, HEALTH_WELL, "evicted-mount", 0,
+            "%s was evicted %s ago, and refuses all changes; to end that, " EVICTION_REMEDY,
+            printable_text(&a, mount->name),
+            age_text(age_of(mount->time / 1000000000, v->now_s), age));
     }
 }

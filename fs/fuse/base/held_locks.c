@@ -5,6 +5,10 @@
 
 #define RANGES_MAX 16 /* of one owner on one file; further ones are merged */
 
+/* Offsets of SQLite's locks in the file NAME-shm. */
+#define SQLITE_BRIEF_FIRST 120
+#define SQLITE_LASTING     128
+
 enum owner_kind { OWNER_FCNTL, OWNER_FLOCK, OWNER_UNKNOWN };
 
 struct owner {
@@ -139,20 +143,41 @@ bool held_locks_conflict(const struct held_locks *all, const struct fuse_in_head
     return false;
 }
 
-struct released_locks held_locks_find(const struct held_locks *all, const struct fuse_in_header *h)
+uint64_t held_locks_since(const struct held_locks *all, const struct fuse_in_header *h)
 {
     const GArray *locks = g_hash_table_lookup(all->files, &h->nodeid);
-    struct released_locks found = {UINT64_MAX, UINT64_MAX};
     const struct held_lock *l;
+    uint64_t since_ns = UINT64_MAX;
 
-    for (guint i = 0; (l = lock_at(locks, i)); i++) {
-        if (!releases(h, l))
-            continue;
-        found.any_ns = MIN(found.any_ns, l->first_ns);
-        if (covers(h, l))
-            found.whole_ns = MIN(found.whole_ns, l->first_ns);
-    }
-    return found;
+    for (guint i = 0; (l = lock_at(locks, i)); i++)
+        if (releases(h, l))
+            since_ns = MIN(since_ns, l->first_ns);
+    return since_ns;
+}
+
+uint64_t held_locks_oldest(const struct held_locks *all, uint64_t ino, uint64_t *ret_handle)
+{
+    const GArray *locks = g_hash_table_lookup(all->files, &ino);
+    const struct held_lock *l, *oldest = NULL;
+
+    for (guint i = 0; (l = lock_at(locks, i)); i++)
+        if (!oldest || l->first_ns < oldest->first_ns)
+            oldest = l;
+    *ret_handle = oldest ? oldest->handle : 0;
+    return oldest ? oldest->first_ns : UINT64_MAX;
+}
+
+bool held_locks_is_sqlite_wal(const struct held_locks *all, const struct fuse_in_header *h)
+{
+    if (!request_is_setlk(h) || request_lock(h)->lk.start < SQLITE_BRIEF_FIRST ||
+        request_lock(h)->lk.end >= SQLITE_LASTING)
+        return false;
+    const GArray *locks = g_hash_table_lookup(all->files, &h->nodeid);
+    const struct held_lock *l;
+    for (guint i = 0; (l = lock_at(locks, i)); i++)
+        if (owns(h, l) && l->start == SQLITE_LASTING && l->end == SQLITE_LASTING)
+            return true;
+    return false;
 }
 
 void held_locks_remove(struct held_locks *all, const struct fuse_in_header *h, uint64_t began_ns)

@@ -28,6 +28,13 @@ static inline bool request_takes_lock(const struct fuse_in_header *h)
     return request_is_setlk(h) && request_lock(h)->lk.type != F_UNLCK;
 }
 
+/* Of a SETLK, FLUSH or RELEASE: it is not about the lock of an open file, as far as one can tell. */
+static inline bool request_is_of_fcntl(const struct fuse_in_header *h)
+{
+    return request_is_setlk(h) ? !(request_lock(h)->lk_flags & FUSE_LK_FLOCK)
+                               : h->opcode == FUSE_FLUSH;
+}
+
 /* Of a SETLK, FLUSH, RELEASE or WRITE, whose arguments all begin with it. */
 static inline uint64_t request_handle(const struct fuse_in_header *h)
 {
@@ -52,10 +59,11 @@ void held_locks_add_unknown(struct held_locks *all, uint64_t ino, uint64_t handl
 bool held_locks_conflict(const struct held_locks *all, const struct fuse_in_header *h);
 
 /* When the oldest lock was granted that a SETLK, FLUSH or RELEASE releases or downgrades; UINT64_MAX: there is none. */
-struct released_locks {
-    uint64_t any_ns;
-    uint64_t whole_ns; /* of those that it covers entirely */
-};
-struct released_locks held_locks_find(const struct held_locks *all, const struct fuse_in_header *h);
+uint64_t held_locks_since(const struct held_locks *all, const struct fuse_in_header *h);
+/* The same of all locks on a file. *ret_handle: of that lock. */
+uint64_t held_locks_oldest(const struct held_locks *all, uint64_t ino, uint64_t *ret_handle);
+/* Whether a request is for one of the brief locks that SQLite takes on the file NAME-shm in WAL mode, by an owner that
+ * has SQLite's lasting lock on that file. */
+bool held_locks_is_sqlite_wal(const struct held_locks *all, const struct fuse_in_header *h);
 /* Removes those that an unlock covers, unless another thread has locked them again after began_ns. */
 void held_locks_remove(struct held_locks *all, const struct fuse_in_header *h, uint64_t began_ns);

@@ -117,20 +117,6 @@ bool interrupt_sweep(void)
     return some;
 }
 
-static _Atomic uint64_t hidden_abort_ns;
-
-static enum verdict abort_hidden(const struct caller_wait *w)
-{
-    if (w->kind != REQUEST_READS)
-        hidden_abort_ns = clock_mono_ns();
-    return VERDICT_ABORT;
-}
-
-uint64_t interrupt_hidden_abort_ns(void)
-{
-    return hidden_abort_ns;
-}
-
 void interrupt_log_file(pid_t pid, uint64_t ino)
 {
     log_event(LOG_WARN,
@@ -160,7 +146,7 @@ static enum verdict judge_by_state(const struct caller_wait *w)
     case CALLER_GONE:
         return VERDICT_ABORT;
     case CALLER_HIDDEN: /* its signal may be a timer's, or SIGKILL */
-        return w->interrupted && w->ns > HIDDEN_NS ? abort_hidden(w) : VERDICT_WAIT;
+        return w->interrupted && w->ns > HIDDEN_NS ? VERDICT_ABORT : VERDICT_WAIT;
     case CALLER_KILLED:
         return let_go(w->pid, state);
     case CALLER_EXITS:
@@ -180,8 +166,9 @@ enum verdict interrupt_judge(const struct caller_wait *w)
 
     if (w->unbounded && w->interrupted && (w->ns >= grace_ns || w->unmounting))
         return VERDICT_ABORT;
+    /* Each unlock that is left keeps a thread, so a process with thousands of locks could take all. */
     if (flushes && w->ns >= LEAVING_NS && interrupt_is_leaving(w->pid))
-        return VERDICT_LEAVE;
+        return w->crowded && !w->unmounting ? VERDICT_WAIT : VERDICT_LEAVE;
     if (w->ns < INTERRUPT_PATIENCE_NS)
         return VERDICT_WAIT;
     if (w->unmounting)

@@ -35,6 +35,7 @@ struct caller_wait {
     bool attempts;       /* but just now it waits for the cluster, not for a lock's holder */
     bool interrupted;    /* its INTERRUPT has come */
     bool unread;         /* all threads are busy, so none would read that */
+    bool crowded;        /* most are */
     bool unmounting;     /* no more requests are read, not even the unlock that it needs */
 };
 
@@ -50,7 +51,5 @@ enum verdict interrupt_judge(const struct caller_wait *w);
 bool interrupt_is_leaving(pid_t pid);
 /* Forgets such threads once they are gone; call it every second. True: some remain, so judge every LEAVING_MS. */
 bool interrupt_sweep(void);
-/* When a hidden caller's change or flush was last aborted, by clock_mono_ns; 0: never. */
-uint64_t interrupt_hidden_abort_ns(void);
 /* Logs a file whose flush the thread does not wait for. */
 void interrupt_log_file(pid_t pid, uint64_t ino);

@@ -1,259 +1,67 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "fs/fuse/base/unlock_barrier.h"
-
+/* unlock_barrier.c - follows the kernel's requests, and decides what each unlock owes. barrier_debts.c pays. */
 #include <errno.h>
-#include "cluster/base/thread.h"
+#include "cluster/base/clock.h"
+#include "fs/fuse/base/barrier_impl.h"
 #include "fs/fuse/base/caller.h"
-#include "fs/fuse/base/held_locks.h"
 #include "fs/fuse/base/lock_fence.h"
 
-/* Reading /proc costs as much as a delegated unlock. So a writer that was seen alive counts as alive for TRUST_NS,
- * except at the end of a lock that was held for longer than that. A close may itself be part of a kill, so there
- * BRIEF_NS is enough. */
-#define TRUST_NS UINT64_C(100000000)
-#define BRIEF_NS UINT64_C(10000000)
-_Static_assert(TRUST_NS < INTERRUPT_PATIENCE_NS, "no process is let go while it counts as alive");
+#define PRUNE_MIN     64
+#define FLUSH_THREADS 64
 
-/* The pages of a shared mapping name no process. But Linux writes them back while it tears their process down. So one
- * that has opened a file with O_RDWR counts as a writer of MAPPINGS, and an unlock waits for its teardown. That may
- * hang on another filesystem, so the wait ends if it sleeps for TEARDOWN_NS while no page is written. */
-#define MAPPINGS    UINT64_MAX /* instead of an inode and a handle */
-#define TEARDOWN_NS (5 * INTERRUPT_PATIENCE_NS)
+/* --- writers: static functions need the mutex, here and below --- */
 
-#define CANCEL_POLL_MS  50
-#define PRUNE_MIN       64
-#define UNKNOWN_PROCESS UINT32_MAX
-
-/* What one process has written through one handle, and has not flushed. */
-struct writer {
-    uint64_t ino, handle;
-    uint32_t process;
-    uint64_t wrote_ns, alive_ns;
-};
-
-struct unlock_barrier {
-    const struct barrier_ops *ops;
-    void *mount;
-    _Atomic bool is_active;       /* `held` is not empty */
-    _Atomic unsigned page_writes; /* running WRITEs of mappings */
-
-    pthread_mutex_t lock; /* guards what follows */
-    pthread_cond_t ended; /* a request in `running` has */
-    struct held_locks held;
-    GHashTable *writers; /* a set of struct writer, by handle and process */
-    unsigned prune_at;   /* so many of these */
-    GQueue running;      /* struct barrier_request: changes, and FLUSHes that unlock */
-};
-
-/* --- writers: static functions need the mutex --- */
-
-static guint writer_hash(const void *writer)
+/* Writers that are stored would otherwise stay until an unlock looks at them. */
+static struct writer *touch_writer(struct unlock_barrier *b, uint64_t ino, uint64_t handle,
+                                   uint32_t process)
 {
-    const struct writer *w = writer;
-
-    return g_int64_hash(&w->handle) * 31 + w->process;
-}
-
-static gboolean writer_equal(const void *a, const void *b)
-{
-    const struct writer *x = a, *y = b;
-
-    return x->handle == y->handle && x->process == y->process;
-}
-
-static gboolean is_stored(void *writer, void *value UNUSED, void *barrier)
-{
-    const struct unlock_barrier *b = barrier;
-    const struct writer *w = writer;
-
-    return w->ino == MAPPINGS ? !caller_exists((pid_t)w->process)
-                              : b->ops->is_stored(b->mount, w->ino);
-}
-
-static void add_writer(struct unlock_barrier *b, struct writer w)
-{
-    if (g_hash_table_size(b->writers) >= b->prune_at) {
-        (void)g_hash_table_foreach_remove(b->writers, is_stored, b);
-        b->prune_at = 2 * g_hash_table_size(b->writers) + PRUNE_MIN;
+    if (b->writers.by_time.length >= b->prune_at) {
+        for (GList *l = b->writers.by_time.head, *next; l; l = next) {
+            next = l->next;
+            (void)debts_unstored(b, l->data);
+        }
+        b->prune_at = 2 * b->writers.by_time.length + PRUNE_MIN;
     }
-    w.wrote_ns = clock_mono_ns();
-    g_hash_table_add(b->writers, g_memdup2(&w, sizeof(w)));
+    return writers_touch(&b->writers, ino, handle, process);
 }
 
-/* Unless it has written again since. */
-static void remove_writer(struct unlock_barrier *b, struct writer flushed)
+static void note_write(const struct barrier_request *r, uint64_t ino, uint64_t handle)
 {
-    const struct writer *w = g_hash_table_lookup(b->writers, &flushed);
+    struct writer *w = touch_writer(r->barrier, ino, handle, r->process);
 
-    if (w && w->wrote_ns <= flushed.wrote_ns)
-        g_hash_table_remove(b->writers, w);
+    if (!w->first_ns || r->was_stored) {
+        w->first_ns = r->began_ns;
+        w->is_abandoned = false;
+    }
+    w->is_abandoned |= r->is_abandoned;
+    if (w->lineage.n == 0)
+        w->lineage = r->lineage;
 }
 
-/* --- the wait: its functions may release the mutex --- */
-
-struct unlock {
-    struct unlock_barrier *b;
-    const struct barrier_request *request;
-    void *caller;
-    uint64_t since_ns;   /* when its oldest lock was granted */
-    uint64_t trusted_ns; /* a process that was alive after that counts as alive */
-    GHashTable *living;  /* the processes that it has found alive; or NULL */
-};
-
-static bool is_closer(const struct unlock *u, uint32_t process)
+static void abandon(struct unlock_barrier *b, uint32_t process)
 {
-    return process == u->request->process;
-}
-
-static bool needs_check(const struct unlock *u, uint32_t process, uint64_t changed_ns,
-                        uint64_t alive_ns)
-{
-    return changed_ns >= u->since_ns && (alive_ns <= u->trusted_ns || is_closer(u, process));
-}
-
-static bool has_ended(struct unlock *u, uint32_t process)
-{
-    if (process == UNKNOWN_PROCESS)
-        return true;
-    if (u->living && g_hash_table_contains(u->living, GUINT_TO_POINTER(process)))
-        return false;
-    pthread_mutex_unlock(&u->b->lock);
-    const enum caller_state state =
-        caller_state((pid_t)(is_closer(u, process) ? u->request->h->pid : process));
-    pthread_mutex_lock(&u->b->lock);
-    if (state == CALLER_HIDDEN)
-        return is_closer(u, process) || interrupt_hidden_abort_ns() >= u->since_ns;
-    if (state != CALLER_LIVES && state != CALLER_HAS_SIGINT)
-        return true;
-    u->living = u->living ?: g_hash_table_new(NULL, NULL);
-    g_hash_table_add(u->living, GUINT_TO_POINTER(process));
-    return false;
-}
-
-/* An ending process closes its files after its mappings are gone. */
-static bool is_unlocking(const struct unlock_barrier *b, uint32_t process)
-{
+    for (const GList *l = b->writers.by_time.head; l; l = l->next) {
+        struct writer *w = l->data;
+        w->is_abandoned |= w->process == process;
+    }
     for (const GList *l = b->running.head; l; l = l->next) {
-        const struct barrier_request *r = l->data;
-        if (r->process == process && r->h->opcode == FUSE_FLUSH)
-            return true;
+        struct barrier_request *r = l->data;
+        r->is_abandoned |= r->process == process;
     }
-    return false;
 }
 
-static int await_teardown(const struct unlock *u, uint32_t process)
+static void note_close(const struct barrier_request *r, bool aborted)
 {
-    struct unlock_barrier *b = u->b;
-    uint64_t active_ns = clock_mono_ns();
+    struct writers *all = &r->barrier->writers;
+    struct open_file *f = writers_find_file(all, request_handle(r->h));
+    struct writer *w = writers_find(all, request_handle(r->h), r->process);
 
-    for (unsigned ms = 1; !is_unlocking(b, process); ms = MIN(ms + 1, CANCEL_POLL_MS)) {
-        pthread_mutex_unlock(&b->lock);
-        const enum caller_teardown state = caller_teardown((pid_t)process);
-        if (state != TEARDOWN_NONE)
-            g_usleep(ms * 1000UL);
-        pthread_mutex_lock(&b->lock);
-        if (state == TEARDOWN_RUNS || b->page_writes > 0)
-            active_ns = clock_mono_ns();
-        if (state == TEARDOWN_NONE || clock_mono_ns() - active_ns > TEARDOWN_NS)
-            break;
-        if (b->ops->is_cancelled(u->caller))
-            return -EINTR;
-    }
-    return 0;
-}
-
-static int store_file(const struct unlock *u, const struct writer *w)
-{
-    pthread_mutex_unlock(&u->b->lock);
-    const int r = u->b->ops->store(u->caller, w->ino, w->handle);
-    pthread_mutex_lock(&u->b->lock);
-    return r;
-}
-
-static int store_if_ended(struct unlock *u, const struct writer *w)
-{
-    struct unlock_barrier *b = u->b;
-
-    if (!has_ended(u, w->process)) {
-        struct writer *listed = g_hash_table_lookup(b->writers, w);
-        if (listed)
-            listed->alive_ns = u->request->began_ns;
-        return 0;
-    }
-    const int r = w->ino == MAPPINGS ? await_teardown(u, w->process) : store_file(u, w);
-    if (r == 0)
-        remove_writer(b, *w);
-    return r;
-}
-
-/* The unlock itself flushes the locked file. */
-static int store_files(struct unlock *u)
-{
-    g_autoptr(GArray) due = g_array_new(FALSE, FALSE, sizeof(struct writer));
-    GHashTableIter all;
-    void *writer;
-    int r = 0;
-
-    g_hash_table_iter_init(&all, u->b->writers);
-    while (g_hash_table_iter_next(&all, &writer, NULL)) {
-        struct writer *w = writer;
-        if (!needs_check(u, w->process, w->wrote_ns, w->alive_ns) ||
-            w->ino == u->request->h->nodeid)
-            continue;
-        if (is_stored(w, NULL, u->b))
-            g_hash_table_iter_remove(&all);
-        else
-            g_array_append_vals(due, w, 1);
-    }
-    for (guint i = 0; i < due->len && r == 0; i++)
-        r = store_if_ended(u, &g_array_index(due, struct writer, i));
-    return r;
-}
-
-/* Until a running request ends, or for a moment. 0 or -EINTR. */
-static int pause_for_requests(struct unlock_barrier *b, void *caller)
-{
-    if (b->ops->is_cancelled(caller))
-        return -EINTR;
-    cond_wait_until(&b->ended, &b->lock, clock_deadline(CANCEL_POLL_MS));
-    return 0;
-}
-
-struct change {
-    uint32_t process;
-    uint64_t began_ns;
-};
-
-static bool is_running(const struct unlock_barrier *b, struct change c)
-{
-    for (const GList *l = b->running.head; l; l = l->next) {
-        const struct barrier_request *r = l->data;
-        if (r->process == c.process && r->began_ns == c.began_ns)
-            return true;
-    }
-    return false;
-}
-
-/* A request that has outlived its process may still buffer data, or send a transaction. */
-static int await_changes(struct unlock *u)
-{
-    g_autoptr(GArray) due = g_array_new(FALSE, FALSE, sizeof(struct change));
-    int r = 0;
-
-    for (const GList *l = u->b->running.head; l; l = l->next) {
-        const struct barrier_request *other = l->data;
-        const struct change c = {other->process, other->began_ns};
-        if (other->h->opcode != FUSE_FLUSH && needs_check(u, c.process, c.began_ns, c.began_ns))
-            g_array_append_val(due, c);
-    }
-    for (guint i = 0; i < due->len && r == 0; i++) {
-        const struct change c = g_array_index(due, struct change, i);
-        if (!has_ended(u, c.process))
-            continue;
-        while (r == 0 && is_running(u->b, c))
-            r = pause_for_requests(u->b, u->caller);
-    }
-    return r;
+    if (f)
+        f->closer = r->process;
+    if (aborted)
+        abandon(r->barrier, r->process);
+    else if (w && w->last_ns <= r->began_ns)
+        writers_remove(all, w);
 }
 
 static void list_as_running(struct barrier_request *r)
@@ -264,44 +72,42 @@ static void list_as_running(struct barrier_request *r)
     g_queue_push_tail_link(&r->barrier->running, &r->link);
 }
 
-static void forget_locks(const struct barrier_request *r)
-{
-    struct unlock_barrier *b = r->barrier;
+/* --- unlocks --- */
 
-    held_locks_remove(&b->held, r->h, r->began_ns);
-    b->is_active = held_locks_exist(&b->held);
-    if (!b->is_active)
-        g_hash_table_remove_all(b->writers);
+/* handle: of the locked file. */
+static struct lock_debt debt_of(const struct barrier_request *r, uint64_t handle, uint64_t since_ns)
+{
+    const struct open_file *f = writers_find_file(&r->barrier->writers, handle);
+    const uint32_t holders[] = {r->process, f ? f->opener : NO_PROCESS, f ? f->closer : NO_PROCESS};
+    struct lock_debt debt = {.scope = DEBT_HOLDERS, .since_ns = since_ns, .until_ns = r->began_ns};
+
+    if (!f && !request_is_of_fcntl(r->h)) /* the opener may be the only holder that writes */
+        debt.scope = DEBT_EVERYONE;
+    for (size_t i = 0; i < ARRAY_LEN(holders); i++)
+        if (holders[i] != NO_PROCESS)
+            lock_debt_add_process(&debt, holders[i]);
+    return debt;
 }
 
-static int await_ended_processes(struct barrier_request *request, void *caller)
+static int await_unlock(struct barrier_request *r, void *caller)
 {
-    const struct released_locks locks = held_locks_find(&request->barrier->held, request->h);
-    const uint64_t now = request->began_ns;
-    const uint64_t brief_ns = request_is_setlk(request->h) ? TRUST_NS : BRIEF_NS;
-    struct unlock u = {.b = request->barrier,
-                       .request = request,
-                       .caller = caller,
-                       .since_ns = locks.any_ns,
-                       .trusted_ns = locks.whole_ns < now - brief_ns ? now : now - TRUST_NS};
-    int r = 0;
+    struct unlock_barrier *b = r->barrier;
+    const uint64_t since_ns = held_locks_since(&b->held, r->h);
 
-    if (locks.any_ns == UINT64_MAX)
+    if (since_ns == UINT64_MAX)
         return 0;
-    if (request->h->opcode == FUSE_FLUSH) {
-        list_as_running(request);
-        /* A running WRITE usually waits for its file's flush, and only that shows progress to an exit. */
-        r = store_files(&u);
+    if (r->h->opcode == FUSE_FLUSH)
+        list_as_running(r);
+    struct lock_debt debt = debt_of(r, request_handle(r->h), since_ns);
+    /* No other mount can have that database open (fs/lock/lock.c), and the release of the lasting lock owes all. */
+    if (held_locks_is_sqlite_wal(&b->held, r->h))
+        debt.scope = DEBT_ABANDONED;
+    const int rc = debts_settle(r, caller, &debt);
+    if (rc == 0 && !request_takes_lock(r->h)) {
+        held_locks_remove(&b->held, r->h, r->began_ns);
+        b->has_locks = held_locks_exist(&b->held);
     }
-    if (r == 0)
-        r = await_changes(&u);
-    if (r == 0)
-        r = store_files(&u);
-    if (r == 0 && !request_takes_lock(request->h))
-        forget_locks(request);
-    if (u.living)
-        g_hash_table_unref(u.living);
-    return r;
+    return rc;
 }
 
 /* A running FLUSH that unlocks for the same owner as this SETLK or FLUSH; or NULL. */
@@ -331,77 +137,237 @@ static int await_previous_owner(const struct barrier_request *request, void *cal
         held_locks_conflict(&request->barrier->held, h))
         return -EAGAIN;
     while (r == 0 && find_close(request))
-        r = pause_for_requests(request->barrier, caller);
+        r = debts_pause(request->barrier, caller);
     return r;
+}
+
+/* --- removals --- */
+
+static struct lock_debt deferred_debt(const struct unlock_barrier *b, uint64_t ino)
+{
+    return b->has_deferred ? b->ops->deferred(b->mount, ino) : (struct lock_debt){0};
+}
+
+static int await_removal_of_locked_file(const struct barrier_request *r, void *caller)
+{
+    const guint name = request_name_hash(r->h);
+    const struct locked_lookup found = r->barrier->lookups[name % LOOKUPS];
+    uint64_t handle;
+
+    if (found.name != name)
+        return 0;
+    struct lock_debt sum = deferred_debt(r->barrier, found.ino);
+    const uint64_t since_ns = held_locks_oldest(&r->barrier->held, found.ino, &handle);
+    if (since_ns != UINT64_MAX) {
+        const struct lock_debt own = debt_of(r, handle, since_ns);
+        lock_debt_add(&sum, &own);
+    }
+    return sum.scope == DEBT_NONE ? 0 : debts_pay(r, caller, &sum, found.ino);
+}
+
+/* A large buffer is an upload beside the name, unless its file was open and idle when that was made. */
+static bool is_guarded(struct unlock_barrier *b, struct writer *w, uint64_t made_ns)
+{
+    const bool was_idle = w->opened_ns < made_ns && w->first_ns >= made_ns;
+    const uint64_t bytes = w->last_ns >= made_ns ? debts_unstored(b, w) : 0;
+
+    return bytes > 0 && (bytes <= BARRIER_UPLOAD_BYTES || was_idle);
+}
+
+/* Appends the guarded writers of a process, other than the file that has the name. */
+static void find_guarded(struct unlock_barrier *b, const struct lock_name *name, uint32_t holder,
+                         GArray *ret)
+{
+    for (GList *l = b->writers.by_time.head, *next; l; l = next) {
+        struct writer *w = l->data;
+        next = l->next;
+        if (w->last_ns < name->made_ns)
+            break;
+        if (w->process == holder && w->ino != BARRIER_TRANSACTIONS && w->handle != name->handle &&
+            is_guarded(b, w, name->made_ns))
+            g_array_append_vals(ret, w, 1);
+    }
+}
+
+/* The name may be among those that the table has dropped, or that a restart has. */
+static void find_guarded_by_unknown(struct unlock_barrier *b, GArray *ret)
+{
+    for (GList *l = b->writers.by_time.head, *next; l; l = next) {
+        struct writer *w = l->data;
+        const uint64_t made_ns = w->opened_ns ? lock_names_dropped_ns(&b->names, w->process) : 0;
+        next = l->next;
+        if (w->ino != BARRIER_TRANSACTIONS && is_guarded(b, w, made_ns))
+            g_array_append_vals(ret, w, 1);
+    }
+}
+
+/* The holder may have used commands such as mkdir(1) and rmdir(1). /proc is read only if something may be owed. */
+static int await_removal_of_name(const struct barrier_request *r, void *caller)
+{
+    struct unlock_barrier *b = r->barrier;
+    const struct lock_name *name = lock_names_find(&b->names, r->h);
+    g_autoptr(GArray) due = g_array_new(FALSE, FALSE, sizeof(struct writer));
+
+    if (name && name->handle && r->h->opcode != FUSE_UNLINK) /* a file is being saved */
+        return 0;
+    const bool by_remover = name && (r->process == name->maker || r->process == name->parent);
+    if (by_remover) {
+        find_guarded(b, name, r->process, due);
+    } else if (name) {
+        find_guarded(b, name, name->maker, due);
+        find_guarded(b, name, name->parent, due);
+    } else {
+        find_guarded_by_unknown(b, due);
+    }
+    if (!by_remover && due->len > 0) {
+        pthread_mutex_unlock(&b->lock);
+        const uint32_t parent = lineage_parent(r->process);
+        pthread_mutex_lock(&b->lock);
+        for (guint i = due->len; i-- > 0;) {
+            const uint32_t process = g_array_index(due, struct writer, i).process;
+            if (process != r->process && process != parent)
+                g_array_remove_index_fast(due, i);
+        }
+    }
+    return debts_store(b, caller, due);
 }
 
 /* --- the interface --- */
 
+static bool is_close(const struct fuse_in_header *h)
+{
+    return h->opcode == FUSE_FLUSH || h->opcode == FUSE_RELEASE;
+}
+
 int barrier_wait(struct barrier_request *r, void *caller)
 {
     const struct fuse_in_header *h = r->h;
-    const bool may_unlock = r->began_ns && (request_is_setlk(h) || h->opcode == FUSE_FLUSH ||
-                                            h->opcode == FUSE_RELEASE);
+    const bool may_unlock = r->has_locks && (request_is_setlk(h) || is_close(h));
+    const bool removes = request_removes_name(h);
     int rc = 0;
 
-    if (!may_unlock && !request_takes_lock(h))
+    if (!may_unlock && !removes && !request_takes_lock(h))
         return 0;
     pthread_mutex_lock(&r->barrier->lock);
     if (request_takes_lock(h) || h->opcode == FUSE_FLUSH)
         rc = await_previous_owner(r, caller);
     if (rc == 0 && may_unlock)
-        rc = await_ended_processes(r, caller);
+        rc = await_unlock(r, caller);
+    if (removes)
+        rc = await_removal_of_locked_file(r, caller) ?: await_removal_of_name(r, caller);
     pthread_mutex_unlock(&r->barrier->lock);
     return rc;
 }
 
-void barrier_note_grant(const struct barrier_request *r)
+/* handle: that it has opened, or 0. */
+static void note_success(const struct barrier_request *r, uint64_t handle)
 {
     struct unlock_barrier *b = r->barrier;
+    const struct fuse_in_header *h = r->h;
+    const bool makes = request_makes_name(h), removes = request_removes_name(h);
 
-    if (!request_takes_lock(r->h))
+    if (!makes && !removes && !request_takes_lock(h))
         return;
+    const uint32_t parent = makes ? lineage_parent(r->process) : NO_PROCESS;
     pthread_mutex_lock(&b->lock);
-    held_locks_add(&b->held, r->h);
-    b->is_active = true;
+    if (removes)
+        lock_names_remove(&b->names, h, r->began_ns);
+    if (makes)
+        lock_names_add(&b->names, h,
+                       (struct lock_name){clock_mono_ns(), r->process, parent, handle});
+    if (request_takes_lock(h)) {
+        held_locks_add(&b->held, h);
+        b->has_locks = true;
+    }
     pthread_mutex_unlock(&b->lock);
 }
 
-static bool writes_pages(const struct fuse_in_header *h)
+void barrier_note_success(const struct barrier_request *r)
 {
-    const struct fuse_write_in *in = (const void *)(h + 1);
+    note_success(r, 0);
+}
 
-    return h->opcode == FUSE_WRITE && (in->write_flags & FUSE_WRITE_CACHE);
+void barrier_note_entry(const struct barrier_request *r, uint64_t ino)
+{
+    struct unlock_barrier *b = r->barrier;
+    const struct fuse_in_header *h = r->h;
+    uint64_t handle;
+
+    note_success(r, 0);
+    if (h->opcode != FUSE_LOOKUP || !(r->has_locks || b->has_deferred))
+        return;
+    const guint name = request_name_hash(h);
+    pthread_mutex_lock(&b->lock);
+    if (held_locks_oldest(&b->held, ino, &handle) != UINT64_MAX ||
+        deferred_debt(b, ino).scope != DEBT_NONE)
+        b->lookups[name % LOOKUPS] = (struct locked_lookup){name, ino};
+    pthread_mutex_unlock(&b->lock);
+}
+
+static bool is_open(const struct fuse_in_header *h)
+{
+    return h->opcode == FUSE_OPEN || h->opcode == FUSE_CREATE || h->opcode == FUSE_TMPFILE;
 }
 
 static bool allows_mapping(const struct fuse_in_header *h)
 {
-    const struct fuse_open_in *in = (const void *)(h + 1); /* a CREATE begins with the flags, too */
+    const struct fuse_open_in *in = (const void *)(h + 1); /* all begin with the flags */
 
-    return (h->opcode == FUSE_OPEN || h->opcode == FUSE_CREATE) &&
-           (in->flags & O_ACCMODE) == O_RDWR;
+    return is_open(h) && (in->flags & O_ACCMODE) == O_RDWR;
 }
 
-static bool is_change(const struct fuse_in_header *h, enum request_kind kind)
+void barrier_note_open(const struct barrier_request *r, uint64_t ino, uint64_t handle)
 {
-    return kind == REQUEST_CHANGES && !request_is_setlk(h) && !writes_pages(h);
+    struct unlock_barrier *b = r->barrier;
+    struct open_file f = {.handle = handle, .ino = ino, .opener = r->process, .closer = NO_PROCESS};
+
+    note_success(r, handle);
+    if (allows_mapping(r->h))
+        f.lineage = r->lineage;
+    pthread_mutex_lock(&b->lock);
+    f.opened_ns = clock_mono_ns();
+    writers_open(&b->writers, &f);
+    pthread_mutex_unlock(&b->lock);
+}
+
+void barrier_forget_open(struct unlock_barrier *b, uint64_t handle)
+{
+    pthread_mutex_lock(&b->lock);
+    writers_close(&b->writers, handle);
+    pthread_mutex_unlock(&b->lock);
+}
+
+void barrier_note_abandoned(struct unlock_barrier *b, uint32_t thread)
+{
+    const uint32_t process = (uint32_t)caller_thread_group((pid_t)thread);
+
+    pthread_mutex_lock(&b->lock);
+    abandon(b, process);
+    pthread_mutex_unlock(&b->lock);
 }
 
 void barrier_begin(struct unlock_barrier *b, struct barrier_request *r,
                    const struct fuse_in_header *h, enum request_kind kind)
 {
-    *r = (struct barrier_request){.barrier = b, .h = h, .process = UNKNOWN_PROCESS};
-    if (!b->is_active)
+    const bool pages = request_writes_pages(h);
+    const bool changes = kind == REQUEST_CHANGES && !request_is_setlk(h) && !pages;
+
+    *r = (struct barrier_request){
+        .barrier = b, .h = h, .process = NO_PROCESS, .has_locks = b->has_locks};
+    if (kind == REQUEST_READS && !is_open(h) && !is_close(h))
         return;
     r->began_ns = clock_mono_ns();
-    if (writes_pages(h))
-        b->page_writes++;
-    if (is_change(h, kind) || allows_mapping(h) || h->opcode == FUSE_FLUSH)
+    if (!pages && h->opcode != FUSE_RELEASE)
         r->process = (uint32_t)caller_thread_group((pid_t)h->pid);
-    if (!is_change(h, kind))
+    if (r->has_locks && (changes || allows_mapping(h)))
+        lineage_read(r->process, &r->lineage);
+    const bool writes = changes && h->opcode == FUSE_WRITE;
+    if (!writes && !(r->has_locks && (changes || pages)))
         return;
     pthread_mutex_lock(&b->lock);
-    list_as_running(r);
+    r->was_stored = writes && b->ops->unstored(b->mount, h->nodeid, r->began_ns) == 0;
+    if (r->has_locks)
+        list_as_running(r);
     pthread_mutex_unlock(&b->lock);
 }
 
@@ -409,29 +375,20 @@ void barrier_end(struct barrier_request *r, bool aborted)
 {
     struct unlock_barrier *b = r->barrier;
     const struct fuse_in_header *h = r->h;
+    const bool writes = h->opcode == FUSE_WRITE && !request_writes_pages(h);
 
-    if (r->began_ns && writes_pages(h))
-        b->page_writes--;
-    if (r->process == UNKNOWN_PROCESS)
+    if (!r->link.data && !writes && !is_close(h))
         return;
     pthread_mutex_lock(&b->lock);
-    if (allows_mapping(h))
-        add_writer(b, (struct writer){.ino = MAPPINGS,
-                                      .handle = MAPPINGS,
-                                      .process = r->process,
-                                      .alive_ns = r->began_ns});
-    if (h->opcode == FUSE_WRITE)
-        add_writer(b, (struct writer){.ino = h->nodeid,
-                                      .handle = request_handle(h),
-                                      .process = r->process,
-                                      .alive_ns = r->began_ns});
-    if (h->opcode != FUSE_FLUSH && aborted)
-        add_writer(b, (struct writer){.ino = BARRIER_TRANSACTIONS, .process = r->process});
-    if (h->opcode == FUSE_FLUSH && !aborted)
-        remove_writer(b, (struct writer){.ino = h->nodeid,
-                                         .handle = request_handle(h),
-                                         .process = r->process,
-                                         .wrote_ns = r->began_ns});
+    r->is_abandoned |= aborted;
+    if (writes)
+        note_write(r, h->nodeid, request_handle(h));
+    if (h->opcode == FUSE_RELEASE)
+        writers_close(&b->writers, request_handle(h));
+    else if (h->opcode == FUSE_FLUSH)
+        note_close(r, aborted);
+    else if (aborted && r->process != NO_PROCESS)
+        note_write(r, BARRIER_TRANSACTIONS, 0);
     if (r->link.data) {
         g_queue_unlink(&b->running, &r->link);
         pthread_cond_broadcast(&b->ended);
@@ -442,33 +399,51 @@ void barrier_end(struct barrier_request *r, bool aborted)
 void barrier_inherit_locks(struct unlock_barrier *b, uint64_t ino, uint64_t handle)
 {
     held_locks_add_unknown(&b->held, ino, handle);
-    b->is_active = true;
+    b->has_locks = true;
 }
 
 void barrier_inherit_writes(struct unlock_barrier *b, uint64_t ino, uint64_t handle)
 {
-    add_writer(b, (struct writer){.ino = ino, .handle = handle, .process = UNKNOWN_PROCESS});
+    writers_touch(&b->writers, ino, handle, NO_PROCESS)->lineage.is_unknown = true;
+}
+
+/* --- life cycle --- */
+
+static void flush_file(void *barrier, uint64_t ino)
+{
+    const struct unlock_barrier *b = barrier;
+
+    (void)b->ops->store(b->mount, NULL, ino, 0);
 }
 
 struct unlock_barrier *barrier_create(const struct barrier_ops *ops, void *mount)
 {
     struct unlock_barrier *b = g_new(struct unlock_barrier, 1);
 
-    *b = (struct unlock_barrier){
-        .ops = ops,
-        .mount = mount,
-        .lock = PTHREAD_MUTEX_INITIALIZER,
-        .ended = PTHREAD_COND_INITIALIZER,
-        .writers = g_hash_table_new_full(writer_hash, writer_equal, g_free, NULL)};
+    *b = (struct unlock_barrier){.ops = ops,
+                                 .mount = mount,
+                                 .flushes = task_pool_create(FLUSH_THREADS, flush_file, b),
+                                 .lock = PTHREAD_MUTEX_INITIALIZER,
+                                 .ended = PTHREAD_COND_INITIALIZER};
     held_locks_init(&b->held);
+    lock_names_init(&b->names);
+    writers_init(&b->writers);
     return b;
+}
+
+void barrier_stop(struct unlock_barrier *b)
+{
+    if (b)
+        task_pool_stop(b->flushes);
 }
 
 void barrier_destroy(struct unlock_barrier *b)
 {
     if (!b)
         return;
+    task_pool_destroy(b->flushes);
     held_locks_finish(&b->held);
-    g_hash_table_unref(b->writers);
+    lock_names_finish(&b->names);
+    writers_finish(&b->writers);
     g_free(b);
 }

@@ -1,40 +1,60 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * unlock_barrier.h - holds back an unlock until the changes of ended processes are stored.
+ * unlock_barrier.h - holds back an unlock until what was written under the lock is stored.
  *
- * A living program closes or syncs its files before it unlocks. One that ends cannot: an exit may close the lock's
- * file first, and a killed process does not wait for its requests (interrupt.h). Its data would then overwrite that of
- * the lock's next holder. The lock may also be another process's, as with flock(1), and nothing shows whose. So each
- * unlock waits for what has been changed since its lock was granted, by processes that have ended. It never waits for
- * a living one. Callers that /proc hides count as one process, which ends when it closes a locked file or is aborted.
+ * A lock may guard other files than the locked one, and nothing shows which. So the *debt* of an unlock is all that
+ * was changed since the grant by
  *
- * Any thread. A mount without locks records nothing.
+ * - the processes that have opened, closed or unlocked the locked file's descriptor, and their descendants;
+ * - processes that /proc hides;
+ * - processes that have had an early reply (interrupt.h), because their closes no longer wait.
+ *
+ * While the file's locks are delegated to this mount, the next holder is here too, and sees the buffers. So the debt
+ * can wait until the delegation is returned (fs/lock/lock.h).
+ *
+ * The removal of a locked file pays at once, because other mounts can then lock a new file of that name.
+ *
+ * The removal of a name that the same process has made may be one as well (lock_names.h). Most such names are no
+ * locks, so it owes less: only that process's own writes, and no uploads.
+ *
+ * Any thread.
  */
 #pragma once
 
-#include <glib.h>
 #include "cluster/base/defs.h"
 #include "fs/fuse/base/interrupt.h"
+#include "fs/fuse/base/lineage.h"
+#include "fs/lock/debt.h"
 
 struct unlock_barrier;
 
 /* Instead of an inode: the transactions of aborted requests, which the client goes on sending. */
 #define BARRIER_TRANSACTIONS 0
+/* A file with more unstored bytes may take long to store. */
+#define BARRIER_UPLOAD_BYTES MIB(1)
 
+/* `caller` is that of barrier_wait, or NULL if no request waits. */
 struct barrier_ops {
-    /* Whether nothing of the file is buffered. It sends no request, and runs under the barrier's mutex. */
-    bool (*is_stored)(void *mount, uint64_t ino);
+    /* How many bytes of the file are buffered, at least 1; or 0 if all that was written before written_ns is stored. It
+     * sends no request, and runs under the barrier's mutex. */
+    uint64_t (*unstored)(void *mount, uint64_t ino, uint64_t written_ns);
     /* Returns when what is buffered now is stored or lost. handle: has written, and may be closed. 0 or -EINTR. */
-    int (*store)(void *caller, uint64_t ino, uint64_t handle);
+    int (*store)(void *mount, void *caller, uint64_t ino, uint64_t handle);
+    /* Leaves a debt to the delegation of this file's locks; false: there is none. is_large: it is worth taking one.
+     * `deferred` returns what that has; it runs under the mutex. Both may be NULL. */
+    bool (*defer)(void *mount, uint64_t ino, const struct lock_debt *debt, bool is_large);
+    struct lock_debt (*deferred)(void *mount, uint64_t ino);
     bool (*is_cancelled)(void *caller);
 };
 
 struct unlock_barrier *barrier_create(const struct barrier_ops *ops,
                                       void *mount); /* both are borrowed */
-void barrier_destroy(struct unlock_barrier *b);     /* accepts NULL */
+/* Waits for the barrier's own threads, and starts no more. Both accept NULL. */
+void barrier_stop(struct unlock_barrier *b);
+void barrier_destroy(struct unlock_barrier *b);
 
-/* Before the first request after a restart, for each handle that may have locks, and then for each that may have unstored writes. Their owners
- * and writers are unknown, so any unlock of the first kind of file waits for the second. */
+/* Before the first request after a restart, for each handle that may have locks, and then for each that may have
+ * unstored writes. Their processes are unknown, so any unlock of the first kind of file waits for the second. */
 void barrier_inherit_locks(struct unlock_barrier *b, uint64_t ino, uint64_t handle);
 void barrier_inherit_writes(struct unlock_barrier *b, uint64_t ino, uint64_t handle);
 
@@ -43,8 +63,12 @@ struct barrier_request {
     struct unlock_barrier *barrier;
     const struct fuse_in_header *h;
     GList link;        /* data is NULL unless it is listed as running */
-    uint32_t process;  /* of a change, a FLUSH or an open with O_RDWR */
-    uint64_t began_ns; /* 0: the mount had no lock */
+    uint64_t began_ns; /* 0: it does not concern the barrier */
+    uint32_t process;  /* or NO_PROCESS */
+    bool has_locks;    /* the mount had, when it began */
+    bool is_abandoned; /* as in struct writer */
+    bool was_stored;   /* of a WRITE: its file had nothing buffered */
+    struct lineage lineage;
 };
 
 /* Around each request, before its reply. h is borrowed meanwhile, and names an inode, not a node ID. */
@@ -52,9 +76,20 @@ void barrier_begin(struct unlock_barrier *b, struct barrier_request *r,
                    const struct fuse_in_header *h, enum request_kind kind);
 void barrier_end(struct barrier_request *r, bool aborted);
 
-/* Before a SETLK, SETLKW, FLUSH or RELEASE takes effect; others pass at once. After an error it must change no lock.
- * -EINTR: it may be repeated. -EAGAIN, never for an F_UNLCK or RELEASE: the owner's ID still stands for the locks of an
- * ended process. A FLUSH then has nothing to unlock. */
+/* Before a request takes effect that may release a lock or remove a name; others pass at once. After an error it must
+ * do neither. -EINTR: it may be repeated. -EAGAIN, never for an F_UNLCK or RELEASE: the owner's ID still stands for the
+ * locks of an ended process. A FLUSH then has nothing to unlock. */
 NODISCARD int barrier_wait(struct barrier_request *r, void *caller);
-/* After a request has succeeded, in case it has taken a lock. */
-void barrier_note_grant(const struct barrier_request *r);
+/* Once after a request has succeeded, before its reply: it may have taken a lock, or have made or removed a name. */
+void barrier_note_success(const struct barrier_request *r);
+/* Instead of that, if the reply names an inode; or if it opens one. */
+void barrier_note_entry(const struct barrier_request *r, uint64_t ino);
+void barrier_note_open(const struct barrier_request *r, uint64_t ino, uint64_t handle);
+/* The kernel has not taken that reply, so no RELEASE will come. */
+void barrier_forget_open(struct unlock_barrier *b, uint64_t handle);
+/* Before the early reply to a change or a close of this thread. */
+void barrier_note_abandoned(struct unlock_barrier *b, uint32_t thread);
+
+/* For a debt that was deferred. 0 or -EINTR. */
+NODISCARD int barrier_pay(struct unlock_barrier *b, const struct lock_debt *debt);
+bool barrier_is_paid(struct unlock_barrier *b, const struct lock_debt *debt);

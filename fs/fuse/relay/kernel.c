@@ -151,6 +151,16 @@ uint64_t kernel_opened_by(const struct fuse_in_header *h, struct bytes answer)
     return entry.nodeid;
 }
 
+uint64_t kernel_handle_opened(const struct fuse_in_header *h, struct bytes answer)
+{
+    const size_t at = sizeof(struct fuse_out_header) +
+                      (h->opcode == FUSE_OPEN ? 0 : sizeof(struct fuse_entry_out));
+
+    return kernel_opened_by(h, answer) && answer.n >= at + sizeof(struct fuse_open_out)
+               ? get_le64(answer.p + at)
+               : 0;
+}
+
 /* False: the answer is too short, as that with an error is. */
 static bool copy_body(struct bytes answer, void *ret, size_t n)
 {

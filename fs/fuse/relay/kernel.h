@@ -35,6 +35,7 @@ bool kernel_answer_fits(const struct fuse_in_header *h, struct bytes answer);
 /* Of one that does: its errno; the file that it opens, or 0. */
 int kernel_error_of(struct bytes answer);
 uint64_t kernel_opened_by(const struct fuse_in_header *h, struct bytes answer);
+uint64_t kernel_handle_opened(const struct fuse_in_header *h, struct bytes answer); /* or 0 */
 
 /* Of a request that opens a file. */
 bool kernel_opens_to_read(const struct fuse_in_header *h);

@@ -226,7 +226,7 @@ int relay_create(struct client *client, struct saved *saved, bool debug, struct 
     r->nodes = relay_nodes_create(client, saved);
     r->cache = relay_cache_create(r->nodes);
     r->unsynced = relay_unsynced_create(r->nodes, r->cache, saved);
-    r->barrier = relay_barrier_create(r->unsynced);
+    r->barrier = relay_barrier_create(r);
     r->debug = debug;
     r->threads_max = most_threads();
     r->forgets = g_array_new(FALSE, FALSE, sizeof(struct fuse_forget_one));
@@ -285,8 +285,10 @@ static void end_threads(struct relay *r)
 {
     pthread_mutex_lock(&r->lock);
     r->ending = true;
-    while (r->threads.length) {
+    while (r->threads.length || r->flushes.length) {
         pthread_cond_broadcast(&r->wanted);
+        for (GList *l = r->flushes.head; l; l = l->next)
+            client_cancel_fire(l->data);
         for (GList *l = r->threads.head; l; l = l->next) {
             struct worker *w = l->data;
             if (!w->busy)
@@ -335,6 +337,7 @@ int relay_run(struct relay *r, struct node_ids *ids, struct evictor *evictor)
     while (err == 0 && !fuse_session_exited(r->session) && ppoll(&p, 1, NULL, &r->usual) <= 0)
         ;
     end_threads(r);
+    barrier_stop(r->barrier);
     client_cancel_fire(&r->poll_cancel);
     periodic_stop(&r->poller);
     inval_process_take_over();

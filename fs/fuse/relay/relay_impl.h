@@ -45,6 +45,7 @@ struct relay {
     unsigned waiters; /* threads that wait for a file lock */
     struct heap_trim trim;
     bool ending;
+    GQueue flushes;  /* struct client_cancel, of the barrier's threads */
     GArray *forgets; /* struct fuse_forget_one, which wait for company */
     pthread_t watch;
     bool watching;
@@ -81,7 +82,7 @@ void relay_serve(struct worker *w);
 /* Sends the queued FORGETs to the node. The caller holds the lock, which is released meanwhile. */
 void relay_send_forgets(struct relay *r);
 
-/* With the locks and writes that `u` has inherited. */
-struct unlock_barrier *relay_barrier_create(struct relay_unsynced *u);
+/* With the locks and writes that r->unsynced has inherited. */
+struct unlock_barrier *relay_barrier_create(struct relay *r);
 /* relay_unsynced_ask for the request w->h, once it has passed the barrier. The caller does not hold the lock. */
 NODISCARD int relay_barrier_ask(struct worker *w, struct buf **ret, struct bytes *ret_answer);

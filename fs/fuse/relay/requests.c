@@ -56,8 +56,10 @@ static bool pass_answer(struct relay *r, struct fuse_in_header *h, const struct 
     }
     if (kernel_answer(r->device, h, answer, r->features & FUSE_DIRECT_IO_ALLOW_MMAP))
         return true;
-    if (opened)
+    if (opened) {
         relay_files_closed(r->files, opened);
+        barrier_forget_open(r->barrier, kernel_handle_opened(h, answer));
+    }
     pthread_mutex_lock(&r->lock);
     if (entered)
         queue_forget(r, entered, 1);
@@ -197,8 +199,10 @@ static bool skip_flush(const struct worker *w)
 
     if (w->kind != REQUEST_FLUSHES || !interrupt_is_leaving((pid_t)w->h->pid))
         return false;
-    if (relay_unsynced_has_writes(u, w->flush.handle))
+    if (relay_unsynced_has_writes(u, w->flush.handle)) {
         interrupt_log_file((pid_t)w->h->pid, w->flush.nodeid);
+        barrier_note_abandoned(w->relay->barrier, w->h->pid);
+    }
     return !relay_unsynced_may_be_locked(u, w->flush.handle);
 }
 

@@ -7,17 +7,18 @@
 #include "fs/fuse/relay/relay_impl.h"
 #include "fs/fuse/relay/unsynced_impl.h"
 
-/* Also true of BARRIER_TRANSACTIONS, for which the node waits (fs/guest/locks.c). */
-static bool is_stored(void *unsynced, uint64_t ino)
+/* 0 for BARRIER_TRANSACTIONS, for which the node waits (fs/guest/locks.c). No file counts as an upload, because its
+ * data has crossed the guest's link already. */
+static uint64_t unstored(void *relay, uint64_t ino, uint64_t written_ns UNUSED)
 {
-    struct relay_unsynced *u = unsynced;
-    bool stored = true;
+    struct relay_unsynced *u = ((struct relay *)relay)->unsynced;
+    bool may_buffer = false;
 
     pthread_mutex_lock(&u->lock);
-    for (const GList *l = relay_handles_of(u, ino); l && stored; l = l->next)
-        stored = !relay_handle_may_buffer(u, l->data);
+    for (const GList *l = relay_handles_of(u, ino); l && !may_buffer; l = l->next)
+        may_buffer = relay_handle_may_buffer(u, l->data);
     pthread_mutex_unlock(&u->lock);
-    return stored;
+    return may_buffer;
 }
 
 /* An exit waits while the flush of this file advances. */
@@ -29,9 +30,8 @@ static void watch_file(struct worker *w, uint64_t nodeid, uint64_t handle)
     pthread_mutex_unlock(&w->relay->lock);
 }
 
-static int store(void *worker, uint64_t ino, uint64_t handle)
+static int store_for(struct worker *w, uint64_t ino, uint64_t handle)
 {
-    struct worker *w = worker;
     struct relay_unsynced *u = w->relay->unsynced;
     const uint64_t own_node = w->flush.nodeid, own_handle = w->flush.handle;
     struct relay_call c CLEANUP(relay_call_finish) = {0};
@@ -45,16 +45,45 @@ static int store(void *worker, uint64_t ino, uint64_t handle)
     return r == -ERR_CANCELED ? -EINTR : 0;
 }
 
+/* On a thread of the barrier. It only comes ahead of a store_for, so it may give up. */
+static void store_ahead(struct relay *r, uint64_t ino)
+{
+    struct client_cancel cancel;
+    GList link = {.data = &cancel};
+
+    if (client_cancel_init(&cancel) < 0)
+        return;
+    pthread_mutex_lock(&r->lock);
+    const bool is_ending = r->ending;
+    g_queue_push_tail_link(&r->flushes, &link);
+    pthread_mutex_unlock(&r->lock);
+    if (!is_ending)
+        relay_unsynced_store(r->unsynced, ino, &cancel);
+    pthread_mutex_lock(&r->lock);
+    g_queue_unlink(&r->flushes, &link);
+    pthread_mutex_unlock(&r->lock);
+    client_cancel_finish(&cancel);
+}
+
+static int store(void *relay, void *worker, uint64_t ino, uint64_t handle)
+{
+    if (worker)
+        return store_for(worker, ino, handle);
+    store_ahead(relay, ino);
+    return 0;
+}
+
 static bool is_cancelled(void *worker)
 {
     return relay_is_cancelled(&((struct worker *)worker)->cancel);
 }
 
-struct unlock_barrier *relay_barrier_create(struct relay_unsynced *u)
+struct unlock_barrier *relay_barrier_create(struct relay *r)
 {
-    static const struct barrier_ops ops = {is_stored, store, is_cancelled};
-    struct unlock_barrier *b = barrier_create(&ops, u);
-    g_autoptr(GList) handles = g_hash_table_get_keys(u->handles);
+    static const struct barrier_ops ops = {
+        .unstored = unstored, .store = store, .is_cancelled = is_cancelled};
+    struct unlock_barrier *b = barrier_create(&ops, r);
+    g_autoptr(GList) handles = g_hash_table_get_keys(r->unsynced->handles);
 
     for (const GList *l = handles; l; l = l->next) {
         const struct saved_guest_handle *h = l->data;
@@ -104,6 +133,23 @@ static void make_refusal(const struct worker *w, int error, struct buf **ret,
     *ret_answer = buf_bytes(*ret);
 }
 
+static void note_success(struct worker *w, const struct barrier_request *request,
+                         struct bytes answer)
+{
+    const uint32_t opcode = w->h->opcode;
+    const uint64_t handle = kernel_handle_opened(w->h, answer);
+
+    if (opcode == GUEST_RELINK)
+        w->h->opcode = FUSE_LINK;
+    if (handle)
+        barrier_note_open(request, kernel_opened_by(w->h, answer), handle);
+    else if (opcode == FUSE_LOOKUP)
+        barrier_note_entry(request, kernel_size_shown(w->h, answer).ino);
+    else
+        barrier_note_success(request);
+    w->h->opcode = opcode;
+}
+
 int relay_barrier_ask(struct worker *w, struct buf **ret, struct bytes *ret_answer)
 {
     struct barrier_request request;
@@ -117,7 +163,7 @@ int relay_barrier_ask(struct worker *w, struct buf **ret, struct bytes *ret_answ
         r = relay_unsynced_ask(w->relay->unsynced, &w->ask, ret, ret_answer);
     const int error = r < 0 ? EINTR : relay_error_of(*ret_answer);
     if (!error)
-        barrier_note_grant(&request);
+        note_success(w, &request, *ret_answer);
     barrier_end(&request, error == EINTR);
     return r;
 }

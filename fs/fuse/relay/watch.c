@@ -46,17 +46,20 @@ static void look_at(struct worker *w, GArray *due)
 {
     const struct relay *r = w->relay;
     const uint64_t now = clock_mono_ns();
-    const struct caller_wait wait = {.pid = (pid_t)w->h->pid,
-                                     .kind = w->kind,
-                                     .ns = now - w->began_ns,
-                                     .stalled_ns = now - w->flush.advanced_ns,
-                                     .unbounded = w->ask.waits,
-                                     .interrupted = w->interrupted || r->ending,
-                                     .unread =
-                                         r->threads.length >= r->threads_max && r->readers == 0,
-                                     .unmounting = r->ending};
+    const struct caller_wait wait = {
+        .pid = (pid_t)w->h->pid,
+        .kind = w->kind,
+        .ns = now - w->began_ns,
+        .stalled_ns = now - w->flush.advanced_ns,
+        .unbounded = w->ask.waits,
+        .interrupted = w->interrupted || r->ending,
+        .unread = r->threads.length >= r->threads_max && r->readers == 0,
+        .crowded = r->threads.length - r->readers - r->resting >= r->threads_max / 5 * 4,
+        .unmounting = r->ending};
     const enum verdict verdict = interrupt_judge(&wait);
 
+    if (verdict >= VERDICT_ABORT && w->kind != REQUEST_READS && !w->ask.waits)
+        barrier_note_abandoned(r->barrier, w->h->pid);
     if (verdict == VERDICT_WITHDRAW)
         withdrawal_try(&w->withdrawal);
     else if (verdict == VERDICT_ABORT)

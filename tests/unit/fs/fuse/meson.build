@@ -25,7 +25,8 @@ foreach path, t : {
   'snapdir/snapdir_nodes': {'sources': ['fuse/snapdir/snapdir_nodes.c']},
   'slots': {'sources': ['fuse/base/slots.c', 'fuse/base/held_locks.c', 'fuse/base/caller.c', 'fuse/base/interrupt.c']},
   'specs': {'sources': ['fuse/specs.c', 'fuse/synthetic.c'], 'needs': [fake_cluster_dep, fuse]},
-  'unlock_barrier': {'sources': ['fuse/base/unlock_barrier.c', 'fuse/base/held_locks.c'],
+  'unlock_barrier': {'threads': true, 'sources': ['fuse/base/unlock_barrier.c', 'fuse/base/held_locks.c',
+    'fuse/base/barrier_debts.c', 'fuse/base/lineage.c', 'fuse/base/lock_names.c', 'fuse/base/writers.c'],
     'needs': [declare_dependency(link_args: '-Wl,--wrap=clock_mono_ns')]},
   'relay/relay': {'threads': true, 'sources': [
     'fuse/relay/failover.c', 'fuse/relay/handover.c', 'fuse/relay/kernel.c', 'fuse/relay/names.c', 'fuse/relay/unsynced.c',
@@ -36,6 +37,7 @@ foreach path, t : {
     'fuse/base/caller_process.c', 'fuse/base/slots.c', 'fuse/base/interrupt.c', 'fuse/relay/watch.c',
     'fuse/base/unlock_barrier.c', 'fuse/base/held_locks.c', 'fuse/relay/unlocks.c',
     'fuse/relay/lost_locks.c', 'fuse/base/lock_fence.c', 'fuse/base/process_view.c',
+    'fuse/base/barrier_debts.c', 'fuse/base/lineage.c', 'fuse/base/lock_names.c', 'fuse/base/writers.c',
     'fuse/relay/cache.c', 'fuse/relay/directories.c', 'fuse/relay/pages.c', 'fuse/relay/readahead.c',
     '../cluster/client/cancel.c', '../cluster/client/withdrawal.c']},
   'kcache/attr_cache': on_fake_volume,
