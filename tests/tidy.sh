@@ -129,6 +129,7 @@ allow() { # FOLDER: sets $allowed
             split($0, quoted, "\"")
             header = quoted[2]; other = folder(header)
             if (other == own || !(other in depth)) next
+            if (header ~ /^fs\/lock\/(debt|lost_lock)\.h$/) next # plain values, for guests too
             if (other == "fs") wrong = at && header !~ /^fs\/(volume|coherence|link|quota_wait)\.h$/
             else wrong = depth[other] < at || header != other substr(other, 3) ".h"
             if (wrong) print FILENAME " includes " header

@@ -225,7 +225,7 @@ static int await_removal_of_name(const struct barrier_request *r, void *caller)
         pthread_mutex_lock(&b->lock);
         for (guint i = due->len; i-- > 0;) {
             const uint32_t process = g_array_index(due, struct writer, i).process;
-            if (process != r->process && process != parent)
+            if (process != r->process && process != parent && process != NO_PROCESS)
                 g_array_remove_index_fast(due, i);
         }
     }
