@@ -8,6 +8,9 @@
  * leader answers every 300 ms. A new leader gives no lease before all that its predecessor promised
  * is forgotten.
  *
+ * A recall that needs a request of this mount is listed as late in each LISTEN, so the thread goes on. When it is
+ * finished, the parked LISTEN is abandoned for one that no longer lists it.
+ *
  * If this mount asks for no promise for IDLE_MS, it gives the lease up, so that no change waits for
  * it if it dies. It is still told what changes. The next request for a promise wakes the thread,
  * which gets a lease again. Before its first answer, and after a refusal, nothing is kept, so reads
@@ -23,6 +26,13 @@
 #define EAGER_MS   20    /* between attempts: all writers wait until a new leader was found */
 #define REFUSED_MS 10000 /* the longest pause after a refusal */
 #define LEAVE_MS   100
+#define LATE_MS    (CALLBACK_LEASE_MS * 3 / 2) /* by then no leader waits for a recall any more */
+
+struct delay {
+    uint64_t serial; /* of its struct late_recall */
+    uint64_t number; /* of the recall */
+    uint64_t until_ns;
+};
 
 struct listen_thread {
     struct client *client;
@@ -37,8 +47,92 @@ struct listen_thread {
     bool in_vain;        /* the last LISTEN found no leader */
 
     pthread_mutex_t lock;
+    pthread_cond_t changed;              /* a lease has come, or a delay has ended */
     uint64_t lease_term, lease_until_ns; /* lock; as the listener was told */
+    GArray *delays;                      /* lock; struct delay, the oldest first */
+    uint64_t serials;                    /* lock */
 };
+
+/* The recall that this thread's listener is being told. */
+static _Thread_local struct {
+    struct listen_thread *by; /* NULL: none */
+    uint64_t number;
+} telling;
+
+/* --- late recalls ----------------------------------------------------------------------------- */
+
+static const struct delay *delay_at(const struct listen_thread *lt, guint i)
+{
+    return &g_array_index(lt->delays, struct delay, i);
+}
+
+struct late_recall client_delay_recall(struct client *c)
+{
+    struct listen_thread *lt = telling.by;
+
+    if (!lt || lt->client != c)
+        return (struct late_recall){0};
+    pthread_mutex_lock(&lt->lock);
+    const struct delay d = {++lt->serials, telling.number, clock_deadline(LATE_MS)};
+    g_array_append_val(lt->delays, d);
+    pthread_mutex_unlock(&lt->lock);
+    return (struct late_recall){(unsigned)(lt->group - c->groups), d.serial};
+}
+
+/* With the lock held. True: that was the last delay of its recall. */
+static bool end_delay(struct listen_thread *lt, guint i)
+{
+    const uint64_t number = delay_at(lt, i)->number;
+
+    g_array_remove_index(lt->delays, i);
+    return (i == 0 || delay_at(lt, i - 1)->number != number) &&
+           (i == lt->delays->len || delay_at(lt, i)->number != number);
+}
+
+void client_finish_recall(struct client *c, struct late_recall recall)
+{
+    if (!recall.serial)
+        return;
+    struct listen_thread *lt =
+        __atomic_load_n(&c->groups[recall.group].listen_thread, __ATOMIC_ACQUIRE);
+    guint i = 0;
+
+    pthread_mutex_lock(&lt->lock);
+    while (i < lt->delays->len && delay_at(lt, i)->serial != recall.serial)
+        i++;
+    if (i < lt->delays->len && end_delay(lt, i)) {
+        pthread_cond_broadcast(&lt->changed);
+        client_cancel_fire(&lt->cancel);
+    }
+    pthread_mutex_unlock(&lt->lock);
+}
+
+/* With the lock held. False: they do not fit. */
+static bool try_list_late(struct listen_thread *lt, struct msg_listen *m)
+{
+    const uint64_t now_ns = clock_mono_ns();
+
+    while (lt->delays->len > 0 && delay_at(lt, 0)->until_ns <= now_ns)
+        (void)end_delay(lt, 0);
+    m->n_late = 0;
+    for (guint i = 0; i < lt->delays->len; i++) {
+        if (i > 0 && delay_at(lt, i)->number == delay_at(lt, i - 1)->number)
+            continue;
+        if (m->n_late == CALLBACK_LATE)
+            return false;
+        m->late[m->n_late++].number = delay_at(lt, i)->number;
+    }
+    return true;
+}
+
+/* A recall that is not listed counts as carried out, so a LISTEN waits until all fit. */
+static void list_late(struct listen_thread *lt, struct msg_listen *m)
+{
+    pthread_mutex_lock(&lt->lock);
+    while (!try_list_late(lt, m))
+        (void)cond_wait_until(&lt->changed, &lt->lock, delay_at(lt, 0)->until_ns);
+    pthread_mutex_unlock(&lt->lock);
+}
 
 /* --- one LISTEN ------------------------------------------------------------------------------- */
 
@@ -59,6 +153,9 @@ static void forget(struct listen_thread *lt)
     if (lt->term)
         l->forget(l->ctx, lt->group->gid);
     lt->term = lt->done = 0;
+    pthread_mutex_lock(&lt->lock);
+    g_array_set_size(lt->delays, 0); /* their numbers may come again */
+    pthread_mutex_unlock(&lt->lock);
 }
 
 /* Tells the listener first what changes, then the lease. Changes may be news from before the last
@@ -77,8 +174,12 @@ static int take_news(struct listen_thread *lt, struct client_call *call, enum li
         return -ERR_INVALID;
     if (m.all || m.term != lt->term)
         forget(lt);
-    for (uint32_t i = 0; i < m.n_keys; i++)
+    telling.by = lt;
+    for (uint32_t i = 0; i < m.n_keys; i++) {
+        telling.number = m.last - m.n_keys + i + 1;
         l->recall(l->ctx, m.keys[i].key);
+    }
+    telling.by = NULL;
     lt->term = m.term;
     lt->done = m.last;
     if (want == LISTEN_LEASE) {
@@ -86,18 +187,23 @@ static int take_news(struct listen_thread *lt, struct client_call *call, enum li
         l->lease(l->ctx, (struct promise){m.gid, m.term}, sent_ns + LISTEN_LEASE_NS);
     }
     __atomic_store_n(&lt->promised, lt->session, __ATOMIC_RELAXED);
+    pthread_cond_broadcast(&lt->changed);
     return 0;
 }
 
 static struct client_call *listen_call(struct listen_thread *lt, enum listen_want want)
 {
     struct client_call *call = call_create(lt->client, MSG_recalls);
-    const struct msg_listen m = {.client = lt->session,
-                                 .gid = lt->group->gid,
-                                 .term = lt->term,
-                                 .done = lt->done,
-                                 .want = (uint8_t)want};
+    struct recall_number late[CALLBACK_LATE];
+    struct msg_listen m = {.client = lt->session,
+                           .gid = lt->group->gid,
+                           .term = lt->term,
+                           .done = lt->done,
+                           .late = late,
+                           .want = (uint8_t)want};
 
+    if (want != LISTEN_LEAVE)
+        list_late(lt, &m);
     call->only = lt->group;
     call->of_leader = true;
     call_aim(lt->client, call);
@@ -181,13 +287,21 @@ static void *listen_thread_main(void *arg)
             (void)!cancel_sleep(&lt->cancel, pause_ms, 0);
             pause_ms = MIN(pause_ms * 2, REFUSED_MS);
         }
-        client_cancel_reset(&lt->cancel); /* `over` or `asked_ns` was set before it fired */
+        client_cancel_reset(&lt->cancel); /* what it was fired for was recorded before */
     }
     leave(lt);
     return NULL;
 }
 
 /* --- for other threads ------------------------------------------------------------------------ */
+
+static void listen_thread_free(struct listen_thread *lt)
+{
+    g_array_free(lt->delays, TRUE);
+    pthread_cond_destroy(&lt->changed);
+    pthread_mutex_destroy(&lt->lock);
+    g_free(lt);
+}
 
 /* NULL: out of descriptors or threads; the next request tries again. The lock is held. */
 static struct listen_thread *listen_thread_create(struct client *c, struct client_group *g)
@@ -196,14 +310,15 @@ static struct listen_thread *listen_thread_create(struct client *c, struct clien
 
     lt->client = c;
     lt->group = g;
+    lt->delays = g_array_new(FALSE, FALSE, sizeof(struct delay));
     pthread_mutex_init(&lt->lock, NULL);
+    pthread_cond_init(&lt->changed, NULL);
     if (client_cancel_init(&lt->cancel) == 0) {
         if (thread_start_masked(&lt->thread, listen_thread_main, lt) == 0)
             return lt;
         client_cancel_finish(&lt->cancel);
     }
-    pthread_mutex_destroy(&lt->lock);
-    g_free(lt);
+    listen_thread_free(lt);
     return NULL;
 }
 
@@ -214,6 +329,12 @@ uint64_t listen_session(const struct client_group *g)
     return lt ? __atomic_load_n(&lt->promised, __ATOMIC_RELAXED) : 0;
 }
 
+/* With the lock held. 0: it has no lease. */
+static uint64_t leased_term(const struct listen_thread *lt)
+{
+    return clock_boot_ns() < lt->lease_until_ns ? lt->lease_term : 0;
+}
+
 uint64_t listen_lease(const struct client_group *g)
 {
     struct listen_thread *lt = __atomic_load_n(&g->listen_thread, __ATOMIC_ACQUIRE);
@@ -221,7 +342,7 @@ uint64_t listen_lease(const struct client_group *g)
     if (!lt)
         return 0;
     pthread_mutex_lock(&lt->lock);
-    uint64_t term = clock_boot_ns() < lt->lease_until_ns ? lt->lease_term : 0;
+    uint64_t term = leased_term(lt);
     pthread_mutex_unlock(&lt->lock);
     return term;
 }
@@ -253,6 +374,22 @@ bool client_has_lease(struct client *c, uint16_t shard)
     return listen_lease(&c->groups[client_group(c, shard)]) != 0;
 }
 
+bool client_await_lease(struct client *c, uint16_t shard, uint64_t until_ns)
+{
+    struct client_group *g = &c->groups[client_group(c, shard)];
+
+    listen_need(c, g);
+    struct listen_thread *lt = __atomic_load_n(&g->listen_thread, __ATOMIC_ACQUIRE);
+    if (!lt)
+        return false;
+    pthread_mutex_lock(&lt->lock);
+    while (!leased_term(lt) && cond_wait_until(&lt->changed, &lt->lock, until_ns))
+        ;
+    const bool has_lease = leased_term(lt) != 0;
+    pthread_mutex_unlock(&lt->lock);
+    return has_lease;
+}
+
 void listen_finish(struct client *c)
 {
     for (unsigned i = 0; i < c->n_groups; i++) {
@@ -268,7 +405,6 @@ void listen_finish(struct client *c)
             continue;
         (void)pthread_join(lt->thread, NULL);
         client_cancel_finish(&lt->cancel);
-        pthread_mutex_destroy(&lt->lock);
-        g_free(lt);
+        listen_thread_free(lt);
     }
 }

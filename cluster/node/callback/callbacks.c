@@ -334,6 +334,12 @@ bool callbacks_listens(const struct callbacks *c, uint64_t client)
     return find(c, client) != NULL;
 }
 
+bool callbacks_is_late(const struct callbacks *c, uint64_t client)
+{
+    const struct listener *l = find(c, client);
+    return l && l->n_late > 0;
+}
+
 bool callbacks_promise(struct callbacks *c, uint64_t client, uint64_t as_of,
                        const struct bytes *keys, size_t n)
 {

@@ -124,6 +124,8 @@ void callbacks_leave(struct callbacks *c, uint64_t client);
 
 /* Does the client listen? Nothing is promised to one that does not. */
 bool callbacks_listens(const struct callbacks *c, uint64_t client);
+/* Whether its last LISTEN listed a late recall. Changes may then be waiting for one of its writes. */
+bool callbacks_is_late(const struct callbacks *c, uint64_t client);
 /* The client read these keys, as of the entry as_of, confirmed like any read. True: all their
  * units are now promised to it. The reply to a write can carry a promise, too: call this after
  * callbacks_applied for its entry, and before callbacks_applied for the next. */

@@ -269,17 +269,36 @@ static void grant(struct row *w)
     answer(w->group, TAKE(w->holder.read));
 }
 
+/* Whether the change for which the row waits may itself be waiting for a write of this client. */
+static bool may_need(const struct row *w, uint64_t client)
+{
+    return w->state != ROW_GRANTED && callbacks_is_late(listen_callbacks(w->group), client);
+}
+
+/* The first such write that is parked, or NULL. */
+static struct parked *needed_write(const struct row *w)
+{
+    for (const GList *l = w->writes.head; l; l = l->next)
+        if (may_need(w, ((const struct parked *)l->data)->session))
+            return l->data;
+    return NULL;
+}
+
 static bool can_step(const struct row *w)
 {
     if (w->state == ROW_FREE)
         return next_turn(w) < w->queue->len;
-    return w->group->node->now > w->until || is_elsewhere(w) ||
+    return w->group->node->now > w->until || is_elsewhere(w) || needed_write(w) ||
            (w->state != ROW_GRANTED && is_settled(w));
 }
 
 static void step(struct row *w)
 {
-    if (w->state == ROW_FREE) {
+    struct parked *needed = needed_write(w);
+    if (needed) {
+        g_queue_remove(&w->writes, needed);
+        stage_resume(needed);
+    } else if (w->state == ROW_FREE) {
         w->holder = dequeue(w, next_turn(w));
         enter(w, ROW_SETTLING);
     } else if (is_elsewhere(w) || (w->state != ROW_GRANTED && !is_settled(w))) {
@@ -301,7 +320,7 @@ static struct row *row_in_the_way(const struct group *g, const struct msg_txn *t
     struct row *taken = NULL;
     for (uint32_t i = 0; i < t->n_writes; i++) {
         struct row *w = row_find(g, t->writes[i].key);
-        if (!w || w->state == ROW_FREE)
+        if (!w || w->state == ROW_FREE || may_need(w, t->client))
             continue;
         if (w->holder.client == t->client && w->state == ROW_GRANTED)
             return NULL;

@@ -12,7 +12,8 @@
  * one. A read has its read point before it queues, and any later state is as linearizable.
  *
  * - A write that others may be waiting for passes at once: a PREPARE that holds locks elsewhere or may
- *   not wait, an outcome, and whatever uses a delegation. So does one that finds the queue full.
+ *   not wait, an outcome, and whatever uses a delegation. So does one that finds the queue full. That of a client
+ *   with a late recall waits only until the holder's write has come, which may need that recall.
  * - A read is answered at once, without a turn, if the queue is full, the row is delegated, or the
  *   client is read-only, has no session, or is banned. A client for which even the longest turns are too
  *   short is banned in this group for TURN_BAN_MS.

@@ -53,6 +53,7 @@ struct fake_conn {
 
 /* A client that listens to a group, which is parked while conn is not NULL. */
 struct fake_listening {
+    uint64_t first_late; /* of m; 0: none */
     uint64_t term, last;
     GPtrArray *recalls; /* struct buf; the first has number 1 */
     struct fake_conn *conn;

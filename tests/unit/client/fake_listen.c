@@ -57,6 +57,7 @@ void fake_hear(struct fake *f, struct fake_conn *c, uint64_t id, struct bytes bo
     }
     l->m = m;
     l->m.late = NULL;
+    l->first_late = m.n_late ? m.late[0].number : 0;
     if (f->refused || m.client <= f->live_above)
         refuse(l, f->refused ? f->refused : ERR_NO_SESSION, 0);
     else if (m.want == LISTEN_LEAVE)
@@ -133,8 +134,14 @@ struct fake_listen fake_listen(struct fake *f, uint32_t gid)
 {
     pthread_mutex_lock(&f->lock);
     const struct fake_listening *l = &f->listening[gid];
-    struct fake_listen seen = {
-        l->n, l->m.client, l->m.term, l->m.done, (enum listen_want)l->m.want, l->conn != NULL};
+    struct fake_listen seen = {l->n,
+                               l->m.client,
+                               l->m.term,
+                               l->m.done,
+                               (enum listen_want)l->m.want,
+                               l->conn != NULL,
+                               l->m.n_late,
+                               l->first_late};
     pthread_mutex_unlock(&f->lock);
     return seen;
 }

@@ -22,5 +22,7 @@ struct fake_listen {
     uint64_t client, term, done;
     enum listen_want want;
     bool parked;
+    unsigned n_late;
+    uint64_t first_late;
 };
 struct fake_listen fake_listen(struct fake *f, uint32_t gid); /* the last one */

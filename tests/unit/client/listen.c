@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A client keeps what groups promised to tell it: what its listener hears, and when. */
 #include "cluster/client/impl.h"
+#include "cluster/client/lease.h"
 #include "tests/unit/client/fake_listen.h"
 #include "tests/unit/client/setup.h"
 
@@ -8,6 +9,8 @@ static struct {
     pthread_mutex_t lock;
     GString *said; /* what the listener was told, in a line each */
     uint64_t until_ns;
+    struct late_recall late[CALLBACK_LATE + 1]; /* one for each "!" in a recalled key */
+    _Atomic unsigned n_late;
 } received = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 static void say(const char *what, uint32_t gid, uint64_t n)
@@ -25,6 +28,11 @@ static void on_forget(void *ctx UNUSED, uint32_t gid)
 /* With how many recalls the client had acknowledged before. */
 static void on_recall(void *ctx UNUSED, struct bytes key)
 {
+    for (size_t i = 0; i < key.n; i++)
+        if (key.p[i] == '!') {
+            received.late[received.n_late] = client_delay_recall(x.client);
+            received.n_late++;
+        }
     say("recall", (uint32_t)key.n, fake_listen(x.fake, 0).done);
 }
 
@@ -57,6 +65,7 @@ static int start(struct fake *fake)
     struct errmsg msg;
     x = (struct fixture){.fake = fake};
     received.said = g_string_new(NULL);
+    received.n_late = 0;
     T_OK_MSG(client_create(&o, &x.client, &msg), &msg);
     return 0;
 }
@@ -278,6 +287,78 @@ TEST_WITH(a_client_that_asks_for_nothing_gives_the_lease_up_until_it_asks_again,
     T_EVENTUALLY(parked(0) && fake_listen(x.fake, 0).done == 1);
     assert_int_equal(promised_term(), FAKE_TERM);
     T_EVENTUALLY(parked(0) && fake_listen(x.fake, 0).want == LISTEN_LEASE);
+}
+
+TEST_WITH(an_idle_client_can_wait_for_its_next_lease, set_up, end)
+{
+    assert_true(client_await_lease(x.client, 3, clock_deadline(60000)));
+    T_EVENTUALLY(parked(0) && !client_has_lease(x.client, 3));
+    assert_false(client_await_lease(x.client, 3, clock_deadline(1)));
+}
+
+/* --- late recalls ----------------------------------------------------------------------------- */
+
+static bool has_told(uint64_t done, unsigned n_late, uint64_t first_late)
+{
+    const struct fake_listen l = fake_listen(x.fake, 0);
+    return l.parked && l.done == done && l.n_late == n_late && l.first_late == first_late;
+}
+
+static void recall(const char *key)
+{
+    fake_recall(x.fake, 0, bytes_str(key));
+}
+
+TEST_WITH(a_late_recall_is_listed_until_it_is_finished_and_holds_up_no_other, set_up, end)
+{
+    begin();
+    recall("early");
+    recall("late!");
+    recall("prompt");
+    T_EVENTUALLY(has_told(3, 1, 2));
+    client_finish_recall(x.client, received.late[0]);
+    T_EVENTUALLY(has_told(3, 0, 0));
+}
+
+TEST_WITH(a_recall_that_is_delayed_twice_is_listed_once_until_both_are_finished, set_up, end)
+{
+    begin();
+    recall("late!!");
+    T_EVENTUALLY(has_told(1, 1, 1));
+    client_finish_recall(x.client, received.late[1]);
+    recall("prompt");
+    T_EVENTUALLY(has_told(2, 1, 1));
+    client_finish_recall(x.client, received.late[0]);
+    T_EVENTUALLY(has_told(2, 0, 0));
+}
+
+TEST_WITH(a_recall_is_not_acknowledged_while_too_many_are_late_to_list_it, set_up, end)
+{
+    begin();
+    for (unsigned i = 0; i <= CALLBACK_LATE; i++)
+        fake_recall(x.fake, 0, bytes_str("late!"));
+    T_EVENTUALLY(received.n_late == CALLBACK_LATE + 1);
+    client_finish_recall(x.client, received.late[0]);
+    T_EVENTUALLY(has_told(CALLBACK_LATE + 1, CALLBACK_LATE, 2));
+}
+
+TEST_WITH(a_recall_that_is_never_finished_is_not_listed_for_ever, set_up, end)
+{
+    begin();
+    recall("late!");
+    T_EVENTUALLY((fake_renew(x.fake, 0),
+                  fake_listen(x.fake, 0).done == 1 && !fake_listen(x.fake, 0).n_late));
+    client_finish_recall(x.client, received.late[0]);
+}
+
+TEST_WITH(a_new_leader_hears_of_no_late_recall_of_the_old_one, set_up, end)
+{
+    begin();
+    recall("late!");
+    T_EVENTUALLY(parked(0) && fake_listen(x.fake, 0).done == 1);
+    fake_term(x.fake, 0, 6);
+    T_EVENTUALLY(fake_listen(x.fake, 0).term == 6);
+    assert_int_equal(fake_listen(x.fake, 0).n_late, 0);
 }
 
 /* --- the end ---------------------------------------------------------------------------------- */

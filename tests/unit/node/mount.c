@@ -8,6 +8,8 @@ void mount_listen(struct test_mount *m, enum listen_want want)
         .gid = m->gid,
         .term = m->term,
         .done = m->done,
+        .n_late = m->late != 0,
+        .late = &(struct recall_number){m->late},
         .want = (uint8_t)want,
     };
     m->parked = CLIENT_ASK(m->k, listen, &listen);

@@ -13,6 +13,7 @@ struct test_mount {
     uint32_t gid;
     uint64_t client;     /* its session */
     uint64_t term, done; /* that its next LISTEN names */
+    uint64_t late;       /* the same; 0: no recall is late */
     uint64_t parked;     /* the id of its newest LISTEN */
 };
 

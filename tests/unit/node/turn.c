@@ -166,6 +166,37 @@ TEST(no_read_waits_for_the_lease_of_a_dead_mount)
     cluster_destroy(x.c);
 }
 
+/* A has the turn, and its write waits for a recall, which B has listed as late. */
+static uint64_t write_against_late_recall(void)
+{
+    const uint64_t written = put(A, "a");
+    x.listener.late = mount_hear(&x.listener).last;
+    mount_listen(&x.listener, LISTEN_LEASE);
+    settle();
+    return written;
+}
+
+TEST(a_client_with_a_late_recall_does_not_wait_for_the_write_that_waits_for_it)
+{
+    for (int is_parked = 0; is_parked <= 1; is_parked++) {
+        begin();
+        x.clients[B] = x.listener.client;
+        assert_true(mount_reads(&x.listener, key(ROW), NULL));
+        mount_listen(&x.listener, LISTEN_LEASE);
+        ask(A);
+        uint64_t b = is_parked ? put(B, "b") : 0;
+        assert_false(is_parked && is_answered(b));
+        const uint64_t a = write_against_late_recall();
+        assert_true(is_answered(is_parked ? b : put(B, "b")));
+        assert_false(is_answered(a));
+        x.listener.late = 0;
+        mount_listen(&x.listener, LISTEN_LEASE);
+        assert_true(is_answered(a));
+        assert_true(has_read(ask(C), "a"));
+        cluster_destroy(x.c);
+    }
+}
+
 TEST(a_failed_write_ends_the_turn)
 {
     begin();
