@@ -144,6 +144,7 @@ static void stop_threads(struct volume *v)
     volume_space_stop(v);
     quota_stop(v);
     flushers_stop(v);
+    append_order_stop(v);
     session_recovery_stop(v->recovery);
     waiting_stop(v->waiting);
     delegations_stop(v);
@@ -174,7 +175,7 @@ struct volume *volume_new(const struct volume_options *o)
     v->orphan = orphan_create();
     v->waiting = waiting_create();
     v->prefetcher = prefetcher_create(o->cache != NULL);
-    change_subscribe(v->changes, CHANGE_COMMITTED | CHANGE_LOST, vnodes_on_change, v);
+    change_subscribe(v->changes, CHANGE_INODE | CHANGE_COMMITTED | CHANGE_LOST, vnodes_on_change, v);
     return v;
 }
 

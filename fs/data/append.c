@@ -5,8 +5,9 @@
  *
  * A program that logs makes thousands of small appends. While no other mount changes the file, they
  * are buffered and flushed together: after a second, at close or fsync, or when the next one does not
- * fit. Until then their offset is unknown, because another mount may append first. So a read or stat
- * on this mount flushes them first, and no reader sees data move.
+ * fit, and before another mount changes the file (append_order.c). Until then their offset is not certain,
+ * because nobody waits long for a mount that is cut off. So a read or stat on this mount flushes them
+ * first, and no reader sees data move.
  */
 #include "fs/data/data_impl.h"
 
@@ -16,6 +17,13 @@
 #define SHARED_NS UINT64_C(10000000000)
 /* And for this long they ask for a turn at once, since that mount is probably still at work. */
 #define CONTENDED_NS UINT64_C(50000000)
+
+static void note_appended(struct vnode *vn, const struct inode *after)
+{
+    pthread_mutex_lock(&vn->lock);
+    vn->appended = vn->own_version = after->data_version;
+    pthread_mutex_unlock(&vn->lock);
+}
 
 static int append_once(struct vnode *vn, struct inode *n, const struct buffer *b)
 {
@@ -49,6 +57,8 @@ static int append_once(struct vnode *vn, struct inode *n, const struct buffer *b
     n->entries = appends;
     n->mtime = n->ctime = t.reply.time;
     vnode_learn(vn, n);
+    note_appended(vn, n);
+    append_order_note_reply(vn, &t);
     return 0;
 }
 
@@ -59,13 +69,6 @@ static void detect_sharing(struct vnode *vn, const struct inode *at, bool has_lo
     pthread_mutex_lock(&vn->lock);
     if (vn->appended ? at->data_version > vn->own_version : has_lost)
         vn->shared_ns = clock_mono_ns();
-    pthread_mutex_unlock(&vn->lock);
-}
-
-static void note_appended(struct vnode *vn, const struct inode *after)
-{
-    pthread_mutex_lock(&vn->lock);
-    vn->appended = vn->own_version = after->data_version;
     pthread_mutex_unlock(&vn->lock);
 }
 
@@ -103,8 +106,6 @@ int append_claimed(struct vnode *vn, const struct buffer *b)
             buffer_write(&placed, buffer_at(b, i)->data, buffer_at(b, i)->len,
                          at.size + buffer_at(b, i)->off);
         rc = append_once(vn, &at, &placed);
-        if (rc == 0)
-            note_appended(vn, &at);
         if (rc <= 0)
             break;
         rc = volume_backoff(tries);
@@ -143,11 +144,14 @@ static bool may_buffer(const struct volume_file *f, size_t n)
            *vnode_bytes(vn) + n <= vn->v->data->buffer_total_max;
 }
 
-static bool buffer_append(struct volume_file *f, const void *p, size_t n, bool plain)
+enum buffering { BUFFERED, UNFIT, UNPROMISED };
+
+static enum buffering try_buffer(struct volume_file *f, const void *p, size_t n, bool plain)
 {
     struct vnode *vn = f->vn;
     pthread_mutex_lock(&vn->lock);
-    bool buffered = may_buffer(f, n) && !volume_pin_has_expired(vn->v);
+    const bool fits = may_buffer(f, n) && !volume_pin_has_expired(vn->v);
+    const bool buffered = fits && append_order_is_kept(vn);
     if (buffered) {
         uint64_t before = vn->dirty.bytes;
         vnode_note_writer(vn);
@@ -162,7 +166,15 @@ static bool buffer_append(struct volume_file *f, const void *p, size_t n, bool p
     pthread_mutex_unlock(&vn->lock);
     if (buffered)
         volume_changes(vn->v, vn->ino);
-    return buffered;
+    return buffered ? BUFFERED : fits ? UNPROMISED : UNFIT;
+}
+
+static bool buffer_append(struct volume_file *f, const void *p, size_t n, bool plain)
+{
+    enum buffering result = try_buffer(f, p, n, plain);
+    if (result == UNPROMISED && append_order_seek(f->vn))
+        result = try_buffer(f, p, n, plain);
+    return result == BUFFERED;
 }
 
 int64_t file_append(struct volume_file *f, uint64_t session, const void *p, size_t n, bool plain)

@@ -21,6 +21,16 @@
 #define DIRTY_NS  UINT64_C(1000000000)
 #define OUTAGE_NS UINT64_C(3000000000) /* longer than it takes to replace a leader */
 
+/* Why appends may be buffered (append_order.c). With vnode.lock; times are those of clock_mono_ns. */
+struct append_order {
+    bool is_promised; /* the inode is recalled before another mount changes it */
+    unsigned logged;  /* how many appends in a row have gone to the write-back log */
+    uint64_t
+        awaited_until_ns; /* other mounts may wait for what was buffered under the last promise */
+    uint64_t yields_until_ns; /* nothing is buffered, so that their next try succeeds */
+    uint64_t seeks_from_ns;   /* no promise is sought earlier */
+};
+
 /* An inode in use here: open, dirty, locked, or just being worked on. Only this layer changes its
  * buffers, its flush slot, its errors and `last`. */
 struct vnode {
@@ -64,7 +74,9 @@ struct vnode {
     uint64_t appended; /* the file's data version after the last append here; 0: there was none */
     uint64_t own_version; /* the same, advanced by this mount's other changes that follow it */
     uint64_t shared_ns;   /* when it was seen that others change the file, too; 0: never */
-    uint64_t drops;       /* flushes ended: what was read before may miss what they dropped */
+    struct append_order order;
+    uint64_t raced_until_ns; /* flush slot: until then a record is one transaction (flush_txn.c) */
+    uint64_t drops;          /* flushes ended: what was read before may miss what they dropped */
     _Atomic uint64_t flushed_ns; /* when the last successful vnode_flush took the buffer */
     uint64_t written_ns;         /* wall time of the last buffered write; */
     uint64_t touched_ns;         /* and of the last buffered touch */
@@ -133,7 +145,7 @@ static inline bool vnode_is_buffered(const struct vnode *vn)
 /* --- vnode.c --- */
 struct data_state *data_create(const struct volume_options *o);
 void data_destroy(struct data_state *d); /* no vnode is left */
-change_fn vnodes_on_change; /* for CHANGE_COMMITTED and CHANGE_LOST; ctx is the volume */
+change_fn vnodes_on_change; /* for CHANGE_INODE, COMMITTED and LOST; ctx is the volume */
 
 struct vnode *vnode_get(struct volume *v, fs_ino ino);  /* creates it if necessary */
 struct vnode *vnode_find(struct volume *v, fs_ino ino); /* NULL if not in use */
@@ -293,6 +305,9 @@ NODISCARD int file_exceeds_quota(struct volume_file *f);
 int64_t file_append(struct volume_file *f, uint64_t session, const void *p, size_t n, bool plain);
 /* Before the file is looked at: writes the appends that are gathered. Only -EINTR is an error. */
 NODISCARD int vnode_place_appended(struct vnode *vn);
+
+/* --- append_order.c --- */
+void append_order_stop(struct volume *v); /* waits for its threads; volume.stopping is set */
 
 /* --- getattr.c --- */
 /* The inode with the size and times that its buffered writes give it. */

@@ -41,6 +41,10 @@ struct data_state {
     unsigned n_flushers;         /* volume.lock */
     pthread_cond_t flusher_wake; /* with volume.lock */
 
+    GQueue recalled;         /* volume.lock: files that other mounts wait for (append_order.c) */
+    unsigned recall_threads; /* volume.lock */
+    pthread_cond_t recall_ended; /* with volume.lock: one of those threads has */
+
     unsigned rollbacks;   /* atomic: vnodes whose old contents are saved */
     uint64_t rollback_ns; /* atomic: for so long at the most */
 };
@@ -190,6 +194,16 @@ void block_recount(struct vnode *vn, struct inode *n, uint64_t version_before);
 /* Writes what b holds to the file's end, in one transaction; its offsets begin with 0. The caller has
  * the flush slot. */
 NODISCARD int append_claimed(struct vnode *vn, const struct buffer *b);
+
+/* --- append_order.c --- */
+/* With vnode.lock held: whether an append that is buffered now is stored before another mount's next change. */
+bool append_order_is_kept(struct vnode *vn);
+/* Tries to make that true, which may take a request and the flush slot. False: it has not succeeded. */
+bool append_order_seek(struct vnode *vn);
+/* t has read or written the inode, and has succeeded. */
+void append_order_note_reply(struct vnode *vn, const struct txn *t);
+void append_order_on_recall(struct volume *v,
+                            fs_ino ino); /* for a CHANGE_INODE that is not local */
 
 /* --- flush.c --- */
 /* Stores a write without buffering it, after what is buffered. Its failure is no loss, so only the caller learns

@@ -10,6 +10,10 @@
  * read in its turn. If the other mount has left this flush's blocks alone, only that transaction is
  * repeated. Otherwise all is done again: blocks are written by extents and hold the same bytes again.
  *
+ * Blocks that two mounts send for the same range at once may mix. So a *record*, a buffer that only overwrites and could
+ * be one transaction, compares the data version, too. If another mount has changed the file meanwhile, the record is sent
+ * again as one transaction. That compares neither version nor size, so a slow mount sends it twice at most.
+ *
  * A file that grows without a pause has the blocks of its next buffer sent while those of the last
  * are still under way, or network and disks would idle between the two. Each buffer keeps its own
  * last transaction, so no write is torn. That compares the data version which the one before left,
@@ -23,6 +27,13 @@
 #define ONE_TXN_STRIPES 4
 #define HEAD_BYTES      MIB(1)
 #define HEAD_EXTENTS    32
+#define RECORD_BYTES    MIB(1)
+#define RECORD_EXTENTS  32
+
+/* For so long after a record has met another mount's change, the file's records are one transaction from the start. */
+#define RACED_NS UINT64_C(10000000000)
+/* If there is no room for that transaction, the blocks are sent until none has met a change, but only so often. */
+#define RECORD_TRIES 8
 
 #define RIVAL_WAIT_NS UINT64_C(10000000000) /* at most, for the first loss */
 
@@ -78,19 +89,32 @@ int raise_hi(struct vnode *vn, struct inode *n, uint64_t end)
     return rc;
 }
 
-/* So the blocks that were written are the file's, and show. */
-static void compare_size(struct txn *t, const struct inode *n)
+/* What the last transaction of a flush requires to be unchanged. Each proves that the blocks are the file's, and show. */
+enum guard {
+    GUARD_SIZE,
+    GUARD_DATA,       /* the data version, too */
+    GUARD_TRUNCATION, /* the file may have grown. The stamp is short, so the state must be recent */
+};
+
+static void txn_guard(struct txn *t, const struct inode *n, enum guard guard)
 {
+    if (guard == GUARD_DATA) {
+        txn_same_data(t, n);
+        return;
+    }
     uint8_t *p = arena_alloc(&t->arena, 16);
-    put_le64(p, n->size);
+    put_le64(p, guard == GUARD_SIZE ? n->size : n->shrunk);
     put_le64(p + 8, n->content_id);
-    txn_bytes_at(t, KEY(key_inode(n->ino)), INODE_BYTES, bytes_of(p, 8));
+    if (guard == GUARD_SIZE)
+        txn_bytes_at(t, KEY(key_inode(n->ino)), INODE_BYTES, bytes_of(p, 8));
+    else
+        txn_bytes_at(t, KEY(key_inode(n->ino)), INODE_SHRUNK,
+                     bytes_of(p, INODE_CLEANED - INODE_SHRUNK));
     txn_bytes_at(t, KEY(key_inode(n->ino)), INODE_CONTENT_ID, bytes_of(p + 8, 8));
 }
 
-/* Few bytes in few shards: blocks, size and times are one transaction wherever they lie, so that a
- * database's page in a large file costs one round. */
-bool flush_stays_small(const struct buffer *b, uint64_t off, size_t n)
+/* Whether b and this range have so many bytes at most, in few shards. */
+static bool is_within(const struct buffer *b, uint64_t off, size_t n, uint64_t bytes_max)
 {
     uint64_t bytes = n, last = UINT64_MAX;
     uint64_t stripes = n ? (off + n - 1) / FS_STRIPE - off / FS_STRIPE + 1 : 0;
@@ -100,7 +124,20 @@ bool flush_stays_small(const struct buffer *b, uint64_t off, size_t n)
         last = stripe;
         bytes += buffer_at(b, i)->len;
     }
-    return bytes <= ONE_TXN_BYTES && stripes <= ONE_TXN_STRIPES;
+    return bytes <= bytes_max && stripes <= ONE_TXN_STRIPES;
+}
+
+/* Few bytes in few shards: blocks, size and times are one transaction wherever they lie, so that a
+ * database's page in a large file costs one round. */
+bool flush_stays_small(const struct buffer *b, uint64_t off, size_t n)
+{
+    return is_within(b, off, n, ONE_TXN_BYTES);
+}
+
+static bool is_record(const struct inode *n, const struct buffer *b)
+{
+    return buffer_end(b) <= n->size && buffer_count(b) <= RECORD_EXTENTS &&
+           is_within(b, 0, 0, RECORD_BYTES);
 }
 
 /* Whether one transaction flushes b. The answer may change from one call to the next. */
@@ -145,17 +182,14 @@ static int state_after(const struct txn *t, uint64_t end, uint64_t reach, struct
 /* The last transaction of a flush, with the extents that lie below `below`. On success *n is
  * the state after it. */
 static int finish_flush(struct vnode *vn, struct inode *n, const struct buffer *b, uint64_t below,
-                        struct block_count *y)
+                        enum guard guard, struct block_count *y)
 {
     struct txn t CLEANUP(txn_finish) = {0};
     struct bytes key = KEY(key_inode(n->ino));
     uint64_t end = buffer_end(b), reach = reach_after(vn, n, &vn->flushing);
     bool raise = end > n->size;
     const uint64_t new_place = txn_store_place(&t, n) ? n->place : 0;
-    if (raise || new_place)
-        txn_same_data(&t, n);
-    else
-        compare_size(&t, n);
+    txn_guard(&t, n, raise || new_place ? GUARD_DATA : guard);
     txn_get(&t, key);
     for (unsigned i = 0; i < buffer_count(b) && buffer_at(b, i)->off < below; i++)
         block_count_put(y, &t, inode_content(n), buffer_at(b, i));
@@ -217,7 +251,8 @@ static bool take_next(struct vnode *vn, const struct inode *n)
 static int finish_first(struct vnode *vn, struct inode *n, unsigned count, struct block_count *y)
 {
     g_autoptr(GArray) first = g_array_set_size(g_array_copy(vn->flushing.extents), count);
-    int rc = finish_flush(vn, n, &(struct buffer){.extents = first}, FS_INODE_STRIPE, y);
+    int rc =
+        finish_flush(vn, n, &(struct buffer){.extents = first}, FS_INODE_STRIPE, GUARD_DATA, y);
     if (rc)
         return rc;
     vnode_learn(vn, n);
@@ -247,8 +282,11 @@ static int overlap(struct vnode *vn, struct inode *n, struct block_writer *w, un
 
 /* A flush of `flushing`, up to its last transaction. */
 struct attempt {
-    bool one;                 /* that transaction takes all blocks along */
-    bool overlaps;            /* the next buffer may be taken meanwhile */
+    bool one;         /* that transaction takes all blocks along */
+    bool overlaps;    /* the next buffer may be taken meanwhile */
+    enum guard guard; /* other than GUARD_SIZE for a record */
+    bool lacks_room;  /* for a record as one transaction */
+    int64_t filled; /* count.delta of the blocks that were sent before, and are to be sent again */
     struct inode cleaned;     /* for clean_tail_once */
     struct inode basis;       /* under which all before that transaction was done; or zeroed */
     struct block_count count; /* of the blocks that were sent */
@@ -281,6 +319,7 @@ static int prepare(struct vnode *vn, struct inode *n, struct attempt *a)
     a->began_ns = clock_mono_ns();
     int rc = clean_tail_once(vn->v, n, end, &vn->flushing, &a->cleaned);
     block_count_begin(&a->count, vn->v, n);
+    a->count.delta = a->filled;
     if (rc == 0 && !a->one && end > FS_INODE_STRIPE) {
         rc = raise_hi(vn, n, end);
         if (rc == 0)
@@ -293,9 +332,11 @@ static int prepare(struct vnode *vn, struct inode *n, struct attempt *a)
 static int commit(struct vnode *vn, struct inode *n, const struct attempt *a)
 {
     struct block_count y = a->count; /* a copy, or a repetition would count its own blocks twice */
-    if (a->one)
+    if (a->one) {
         block_count_begin(&y, vn->v, n);
-    return finish_flush(vn, n, &vn->flushing, a->one ? UINT64_MAX : FS_INODE_STRIPE, &y);
+        y.delta = a->filled;
+    }
+    return finish_flush(vn, n, &vn->flushing, a->one ? UINT64_MAX : FS_INODE_STRIPE, a->guard, &y);
 }
 
 /* --- a buffer --------------------------------------------------------------------------------- */
@@ -314,13 +355,15 @@ static int first_state(struct vnode *vn, const struct buffer *b, struct inode *r
     return vnode_refresh(vn, ret);
 }
 
-/* After a lost race: *n becomes the file as it is now. Unless the next request writes it, that ends the turn. */
-static int look_again(struct vnode *vn, const struct buffer *b, unsigned tries, struct inode *n)
+/* After a lost race: *n becomes the file as it is now. Unless the next request writes it, that ends the turn. A record
+ * needs none, and others would wait while all its bytes are under way. */
+static int look_again(struct vnode *vn, const struct attempt *a, unsigned tries, struct inode *n)
 {
+    const struct buffer *b = &vn->flushing;
     struct content before = inode_content(n);
     int rc = volume_backoff(tries);
     if (rc == 0)
-        rc = vnode_refresh_in_turn(vn, n);
+        rc = a->guard == GUARD_SIZE ? vnode_refresh_in_turn(vn, n) : vnode_refresh(vn, n);
     if (rc == 0 && inode_content_id(n) != before.id)
         rollback_delete_strays(vn->v, before, n, buffer_at(b, 0)->off, buffer_end(b));
     return rc;
@@ -349,7 +392,35 @@ static int await_rival(struct vnode *vn, const struct buffer *b, struct attempt 
         if (rc == 0)
             rc = inode_poll(vn->v, n->ino, &seen);
     } while (rc == 0 && has_rival(a, &seen, buffer_end(b)) && clock_mono_ns() < until_ns);
-    return rc ? rc : look_again(vn, b, 0, n);
+    return rc ? rc : look_again(vn, a, 0, n);
+}
+
+/* Chooses how an attempt that would take several transactions treats a record. */
+static void plan_record(const struct vnode *vn, const struct inode *n, unsigned tries,
+                        struct attempt *a)
+{
+    a->guard = GUARD_SIZE;
+    if (a->one || !is_record(n, &vn->flushing))
+        return;
+    a->one = !a->lacks_room && clock_mono_ns() < vn->raced_until_ns;
+    if (a->one)
+        a->guard = GUARD_TRUNCATION;
+    else if (!a->lacks_room || tries < RECORD_TRIES)
+        a->guard = GUARD_DATA;
+}
+
+/* Whether all before the last transaction stands, now that the file is n. If not, the attempt begins again. */
+static bool may_commit(struct vnode *vn, const struct inode *n, struct attempt *a)
+{
+    const bool stands = is_undisturbed(&a->basis, n, buffer_end(&vn->flushing));
+    const bool has_raced =
+        a->guard == GUARD_DATA && (!a->basis.ino || n->data_version != a->basis.data_version);
+    if (has_raced)
+        vn->raced_until_ns = clock_mono_ns() + RACED_NS;
+    if (stands && !has_raced && !(a->lacks_room && a->guard == GUARD_TRUNCATION))
+        return true;
+    a->filled = stands ? a->count.delta : 0;
+    return false;
 }
 
 static int store_buffer(struct vnode *vn, const struct buffer *b, bool complete)
@@ -360,21 +431,27 @@ static int store_buffer(struct vnode *vn, const struct buffer *b, bool complete)
     uint64_t version_before = rc ? 0 : n.data_version, began_ns = clock_mono_ns();
     struct attempt a = {0};
     for (unsigned tries = 0; rc == 0; tries++) {
-        if (!is_undisturbed(&a.basis, &n, buffer_end(b))) {
+        if (!may_commit(vn, &n, &a)) {
             if (complete)
                 choose_place(vn->v, &n, b);
             a.one = (tries == 0 && one) || fits_one(vn->v, &n, b);
+            plan_record(vn, &n, tries, &a);
             a.overlaps =
                 tries == 0; /* a loss in `overlap` costs all blocks, so it must not recur */
             rc = prepare(vn, &n, &a);
         }
         if (rc == 0)
             rc = commit(vn, &n, &a);
+        if (rc == -ENOSPC &&
+            a.guard == GUARD_TRUNCATION) { /* a full node lends less room to a large transaction */
+            a.lacks_room = true;
+            rc = 1;
+        }
         if (rc == -ENOSPC && volume_space_expected(vn->v, began_ns))
             rc = 1;
         if (rc <= 0)
             break;
-        rc = look_again(vn, b, tries, &n);
+        rc = look_again(vn, &a, tries, &n);
         if (rc == 0 && has_rival(&a, &n, buffer_end(b)))
             rc = await_rival(vn, b, &a, &n);
     }

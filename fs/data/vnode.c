@@ -27,6 +27,7 @@ struct data_state *data_create(const struct volume_options *o)
         content_cache_create(o->writeback ? CONTENT_CACHE_WRITEBACK : CONTENT_CACHE_BYTES);
     d->write_window = write_window_create();
     pthread_cond_init(&d->flusher_wake, NULL);
+    pthread_cond_init(&d->recall_ended, NULL);
     return d;
 }
 
@@ -39,6 +40,7 @@ void data_destroy(struct data_state *d)
     content_cache_destroy(d->content_cache);
     write_window_destroy(d->write_window);
     pthread_cond_destroy(&d->flusher_wake);
+    pthread_cond_destroy(&d->recall_ended);
     g_free(d);
 }
 
@@ -333,6 +335,11 @@ static void note_commit(struct vnode *vn, const struct change *change)
 void vnodes_on_change(void *volume, const struct change *change)
 {
     struct volume *v = volume;
+    if (change->kind == CHANGE_INODE) {
+        if (!change->local)
+            append_order_on_recall(v, change->ino);
+        return;
+    }
     struct vnode *vn CLEANUP(vnode_put) = vnode_find(v, change->ino);
     if (vn) {
         pthread_mutex_lock(&vn->lock);

@@ -157,7 +157,10 @@ int fake_write(struct client *c, struct txn *t)
     T_OK(rc);
     if (delegation_is_take(&t->m))
         fake_before_take(c, &t->m);
-    fake_recall_others(c, &t->m);
+    if (!fake_recall_others(c, &t->m)) {
+        T_OK(fake_await_holders(c, t, 0, NULL));
+        return fake_write(c, t);
+    }
     struct enc e CLEANUP(enc_finish) = {0};
     enc_txn(&e, &t->m);
     buf_unref(t->reply_buf);
@@ -476,10 +479,7 @@ int client_probe(struct client *c UNUSED, unsigned timeout_ms UNUSED, struct err
 
 uint64_t client_session(struct client *c)
 {
-    pthread_mutex_lock(&c->k->lock);
-    uint64_t s = c->lost ? 0 : c->session;
-    pthread_mutex_unlock(&c->k->lock);
-    return s;
+    return c->lost ? 0 : c->session;
 }
 
 uint64_t client_awake_session(struct client *c)

@@ -7,7 +7,7 @@
 #include <pthread.h>
 #include "cluster/base/proto/snapshot.h"
 #include "cluster/kv/kv.h"
-#include "tests/unit/fs/fake_client.h"
+#include "tests/unit/fs/fake_promise.h"
 
 /* --- fake_promise.c --- */
 /* What the cluster has promised a client. Its groups are gid 1 and 2. With the cluster's lock held. */
@@ -15,6 +15,8 @@ struct holder {
     const struct client_listener *listener; /* NULL: it is promised nothing */
     bool writes;                            /* answers to writes promise, too */
     GHashTable *units;                      /* GBytes */
+    _Atomic enum fake_lease lease;
+    _Atomic unsigned late; /* recalls that are not finished */
 };
 
 void holder_init(struct holder *h);
@@ -23,8 +25,9 @@ void holder_finish(struct holder *h);
 void holder_begin(struct holder *h, uint64_t term);
 /* Sets the promise of an answer: what was read, and the rows that were put, if one group has all. */
 void holder_promise(struct holder *h, struct client *c, struct txn *t, uint64_t term);
-/* Tells all but the writer, right before these writes are applied. */
-void fake_recall_others(struct client *writer, const struct msg_txn *m);
+/* Tells all but the writer, right before these writes are applied. False: it has let the lock go while a recall was
+ * late, so the write must begin again. */
+bool fake_recall_others(struct client *writer, const struct msg_txn *m);
 
 /* --- fake_delegation.c: with the cluster's lock held --- */
 /* Recalls the delegations that t meets, and waits until they are returned. */
@@ -83,8 +86,10 @@ bool fake_cuts_off(struct client *c, struct txn *t);
 
 struct client {
     struct fake_cluster *k;
-    uint64_t session, seq; /* k->lock */
-    bool lost;
+    /* Changed with k->lock. client_session takes none, because a recall takes vnode.lock under it. */
+    _Atomic uint64_t session;
+    _Atomic bool lost;
+    uint64_t seq;        /* k->lock */
     uint64_t unanswered; /* k->lock: the write that fake_cut_off has struck */
     struct fake_outage outage;
     _Atomic unsigned ends_asked;

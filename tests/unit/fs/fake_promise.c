@@ -1,10 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/unit/fs/fake_impl.h"
 
+#include "cluster/base/clock.h"
 #include "cluster/base/proto/delegation.h"
+#include "cluster/base/thread.h"
 #include "cluster/client/lease.h"
 
 #define UNIT 11 /* bytes of a key */
+
+/* For a write that this thread is about to apply: the holder that is being told, and how often it has delayed that. */
+static _Thread_local struct {
+    struct holder *holder;
+    unsigned delays;
+} telling;
 
 void holder_init(struct holder *h)
 {
@@ -108,7 +116,33 @@ void fake_promise(struct client *c, const struct client_listener *l, bool writes
 
 bool client_has_lease(struct client *c, uint16_t shard UNUSED)
 {
-    return c->holder.listener != NULL;
+    return c->holder.listener && c->holder.lease == FAKE_LEASE_HELD;
+}
+
+bool client_await_lease(struct client *c, uint16_t shard, uint64_t until_ns UNUSED)
+{
+    if (c->holder.lease == FAKE_LEASE_IDLE)
+        c->holder.lease = FAKE_LEASE_HELD;
+    return client_has_lease(c, shard);
+}
+
+void fake_set_lease(struct client *c, enum fake_lease lease)
+{
+    c->holder.lease = lease;
+}
+
+struct late_recall client_delay_recall(struct client *c)
+{
+    if (telling.holder != &c->holder)
+        return (struct late_recall){0};
+    telling.delays++;
+    c->holder.late++;
+    return (struct late_recall){.serial = 1};
+}
+
+void client_finish_recall(struct client *c, struct late_recall recall)
+{
+    c->holder.late -= recall.serial != 0;
 }
 
 void fake_elect(struct fake_cluster *k)
@@ -120,11 +154,42 @@ void fake_elect(struct fake_cluster *k)
     pthread_mutex_unlock(&k->lock);
 }
 
-void fake_recall_others(struct client *writer, const struct msg_txn *m)
+static bool is_awaited(struct client *c)
 {
+    return client_has_lease(c, 0) && kv_has_session(c->k->kv, c->session);
+}
+
+/* True: one has delayed that. */
+static bool tell_others(struct client *writer, const struct msg_txn *m)
+{
+    bool is_delayed = false;
     for (guint i = 0; i < writer->k->clients->len; i++) {
         struct client *c = writer->k->clients->pdata[i];
+        telling.holder = &c->holder;
+        telling.delays = 0;
         if (c != writer)
             recall(&c->holder, m);
+        is_delayed |= telling.delays > 0 && is_awaited(c);
     }
+    telling.holder = NULL;
+    return is_delayed;
+}
+
+static bool is_any_late(const struct client *writer)
+{
+    bool is_late = false;
+    for (guint i = 0; i < writer->k->clients->len; i++) {
+        struct client *c = writer->k->clients->pdata[i];
+        is_late |= c != writer && c->holder.late > 0 && is_awaited(c);
+    }
+    return is_late;
+}
+
+bool fake_recall_others(struct client *writer, const struct msg_txn *m)
+{
+    if (!tell_others(writer, m))
+        return true;
+    while (is_any_late(writer))
+        (void)cond_wait_until(&writer->k->changed, &writer->k->lock, clock_deadline(1));
+    return false;
 }

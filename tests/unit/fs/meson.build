@@ -5,6 +5,7 @@ fs_fixture = static_library('fs_fixture', 'fake_client.c', 'fake_delegation.c', 
   dependencies: [fs_dep, client_txn_dep, kv_dep, t_dep])
 # What ThreadSanitizer looks at, by pattern of test names: the rest has one thread and is slow there.
 fs_threads = {
+  'append': ['*'],
   'files': ['*flush*'],
   'change': ['*'],
   'debts': ['*'],
@@ -36,7 +37,7 @@ fs_threads = {
 # Groups promise all that client.h says. These also run on nodes that promise only what is read, or nothing.
 fs_promises = {'files': ['none'], 'model': ['none', 'reads'], 'names': ['none'], 'races': ['none']}
 # These also run with write-back, on all of their mounts or on the first.
-fs_writeback = {'clone': ['all'], 'debts': ['all'], 'contention': ['all'], 'inode_numbers': ['all'], 'names': ['first'], 'quota_limits': ['all'], 'quota_usage': ['all'], 'quota_xattrs': ['all'], 'quota_users': ['all'], 'snapshots': ['all'], 'threads': ['all']}
+fs_writeback = {'append': ['all', 'first'], 'clone': ['all'], 'debts': ['all'], 'contention': ['all'], 'inode_numbers': ['all'], 'names': ['first'], 'records': ['all'], 'quota_limits': ['all'], 'quota_usage': ['all'], 'quota_xattrs': ['all'], 'quota_users': ['all'], 'snapshots': ['all'], 'threads': ['all']}
 foreach path : [
   'model', 'restored', 'session_recovery', 'snapshot_access', 'snapshot_diff', 'snapshots', 'threads',
   'salvage/damaged_files', 'salvage/salvage',
@@ -46,7 +47,7 @@ foreach path : [
   'lock/debts', 'lock/lock_delegation', 'lock/locks', 'lock/range', 'lock/waiter_records', 'lock/waiters', 'lock/waiting',
   'orphan/reclaim', 'orphan/refs', 'orphan/unnamed',
   'data/append', 'data/block_lease', 'data/buffer', 'data/content_cache', 'data/contention', 'data/flush_setattr', 'data/holes',
-  'data/clone', 'data/outage', 'data/overwrite', 'data/rewrite', 'data/rollback', 'data/rounds',
+  'data/clone', 'data/outage', 'data/overwrite', 'data/records', 'data/rewrite', 'data/rollback', 'data/rounds',
   'data/lost_writes', 'data/shared_commits', 'data/streaming', 'data/write_errors',
   'quota/quota_limits', 'quota/quota_usage', 'quota/quota_xattrs', 'quota/quota_users',
   'core/affinity', 'core/inode_numbers', 'core/outcomes', 'core/read_only', 'core/sessions', 'core/space', 'core/write_through',

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* O_APPEND: small appends are gathered while no other mount changes the file. */
+#include "tests/unit/fs/fake_promise.h"
 #include "tests/unit/fs/volume_t.h"
 
 /* A log that the first mount has begun: from here on it gathers. Nothing else is written before the
@@ -52,18 +53,175 @@ TEST(they_are_seen_here_at_once)
     pair_end(&w);
 }
 
-/* What was seen here stays where it was. */
-TEST(what_another_mount_appends_comes_before_or_after_what_was_seen)
+/* --- order ------------------------------------------------------------------------------------ */
+
+static bool has_gathered(struct pair *w)
+{
+    return inode_has_buffers(w->a.v, w->ino);
+}
+
+/* With write-back, the first appends go to the log. Returns the size without what is gathered. */
+static uint64_t gather(struct pair *w)
+{
+    T_EVENTUALLY((put(w->f, ".", 0), has_gathered(w)));
+    return w->f->vn->last.size;
+}
+
+static void expect_end(struct pair *w, const char *text)
+{
+    char got[64] = {0};
+    T_OK(volume_fsync(w->f));
+    const uint64_t size = attr_of(w->a.v, w->ino).size;
+    assert_int_equal(volume_read(w->f, got, strlen(text), size - strlen(text)), strlen(text));
+    assert_string_equal(got, text);
+}
+
+static void expect_order(struct pair *w)
+{
+    put(w->f, "first ", 0);
+    append_there(w, "second");
+    expect_end(w, "first second");
+}
+
+TEST(what_was_gathered_comes_before_a_later_append_of_another_mount)
 {
     struct pair w = log_begun();
-    put(w.f, "seen ", 0);
-    assert_string_equal(text_of(w.a.v, w.ino), "begun seen ");
-    put(w.f, "unseen ", 0);
-    append_there(&w, "other ");
-    assert_string_equal(text_of(w.a.v, w.ino), "begun seen other unseen ");
-    assert_string_equal(text_of(w.b.v, w.ino), "begun seen other unseen ");
+    gather(&w);
+    expect_order(&w);
     pair_end(&w);
 }
+
+TEST(so_it_does_if_the_other_mount_has_the_file_open_already)
+{
+    struct pair w = log_begun();
+    struct volume_file *f = open_file(w.b.v, w.ino, O_WRONLY | O_APPEND);
+    gather(&w);
+    put(w.f, "first ", 0);
+    put(f, "second", 0);
+    volume_file_close(f);
+    expect_end(&w, "first second");
+    pair_end(&w);
+}
+
+TEST(what_was_gathered_goes_when_another_mount_empties_the_file)
+{
+    struct pair w = log_begun();
+    gather(&w);
+    resize(w.b.v, w.ino, 0);
+    put(w.f, "new", 0);
+    assert_string_equal(text_of(w.a.v, w.ino), "new");
+    pair_end(&w);
+}
+
+TEST(appends_are_gathered_and_keep_their_order_although_the_cache_evicts_the_inode)
+{
+    struct pair w = log_begun();
+    gather(&w);
+    const unsigned requests = fake_reads(w.a.client) + fake_writes(w.a.client);
+    cache_shrink(w.a.cache, 0);
+    put(w.f, "more ", 0);
+    assert_int_equal(fake_reads(w.a.client) + fake_writes(w.a.client), requests);
+    expect_order(&w);
+    pair_end(&w);
+}
+
+TEST(a_mount_that_is_promised_nothing_gathers_nothing_and_asks_for_nothing)
+{
+    SKIP_WITH_WRITEBACK("it needs promises");
+    const enum promises before = mounts_promises;
+    mounts_promises = PROMISE_NONE;
+    struct pair w = log_begun();
+    mounts_promises = before;
+    const unsigned reads = fake_reads(w.a.client);
+    put(w.f, "stored ", 0);
+    assert_false(has_gathered(&w));
+    assert_int_equal(fake_reads(w.a.client), reads);
+    expect_order(&w);
+    pair_end(&w);
+}
+
+TEST(a_log_whose_end_lies_in_another_group_costs_one_read_for_its_promise)
+{
+    SKIP_WITH_WRITEBACK("it counts requests");
+    const enum promises before = mounts_promises;
+    mounts_promises = PROMISE_READS; /* as for a transaction over two groups */
+    struct pair w = log_begun();
+    mounts_promises = before;
+    const unsigned reads = fake_reads(w.a.client), writes = fake_writes(w.a.client);
+    for (unsigned i = 0; i < 3; i++) {
+        gather(&w);
+        T_OK(volume_flush(w.f));
+    }
+    assert_in_range(fake_reads(w.a.client), reads, reads + 1);
+    assert_int_equal(fake_writes(w.a.client), writes + 3);
+    expect_order(&w);
+    pair_end(&w);
+}
+
+TEST(appends_after_a_long_pause_wait_for_the_lease_and_send_nothing)
+{
+    struct pair w = log_begun();
+    gather(&w);
+    T_OK(volume_fsync(w.f));
+    const unsigned requests = fake_reads(w.a.client) + fake_writes(w.a.client);
+    fake_set_lease(w.a.client, FAKE_LEASE_IDLE);
+    put(w.f, "on ", 0);
+    assert_true(has_gathered(&w));
+    assert_int_equal(fake_reads(w.a.client) + fake_writes(w.a.client), requests);
+    expect_order(&w);
+    pair_end(&w);
+}
+
+TEST(nothing_is_gathered_without_a_lease)
+{
+    struct pair w = log_begun();
+    gather(&w);
+    fake_set_lease(w.a.client, FAKE_LEASE_LOST);
+    put(w.f, "stored ", 0);
+    assert_false(has_gathered(&w));
+    expect_order(&w);
+    pair_end(&w);
+}
+
+TEST(what_was_gathered_is_stored_when_a_new_leader_has_forgotten_the_promise)
+{
+    struct pair w = log_begun();
+    gather(&w);
+    fake_elect(w.k);
+    T_EVENTUALLY(!has_gathered(&w));
+    gather(&w);
+    expect_order(&w);
+    pair_end(&w);
+}
+
+TEST(a_reader_elsewhere_makes_nothing_be_stored)
+{
+    SKIP_WITH_WRITEBACK("a reader recalls the delegation");
+    struct pair w = log_begun();
+    gather(&w);
+    assert_string_equal(text_of(w.b.v, w.ino), "begun ");
+    assert_true(has_gathered(&w));
+    pair_end(&w);
+}
+
+TEST(a_mount_that_has_made_another_lose_gathers_nothing_until_that_has_tried_again)
+{
+    SKIP_WITH_WRITEBACK("the other mount's read has the appends stored, so it loses nothing");
+    struct pair w = log_begun();
+    struct volume_attr a = {.mode = 0600};
+    gather(&w);
+    T_OK(volume_setattr(w.b.v, w.ino, &root, VOLUME_MODE, &a, &a));
+    assert_false(has_gathered(&w));
+    w.f->vn->order.yields_until_ns *= 2; /* however slow this test is */
+    put(w.f, "one ", 0);
+    put(w.f, "two ", 0);
+    assert_false(has_gathered(&w));
+    w.f->vn->order.yields_until_ns = 0;
+    gather(&w);
+    pair_end(&w);
+}
+
+/* --- the buffer ------------------------------------------------------------------------------- */
 
 TEST(nothing_is_gathered_while_another_mount_appends_too)
 {
@@ -125,25 +283,26 @@ TEST(what_was_gathered_goes_when_the_file_is_emptied)
 
 TEST(appends_that_find_no_space_are_an_error_once)
 {
+    SKIP_WITH_WRITEBACK("placing the fault ends the delegation, which has the appends stored");
     struct pair w = log_begun();
-    put(w.f, "lost", 0);
+    const uint64_t size = gather(&w);
     fake_fail_write(w.a.client, 1, -ERR_NO_SPACE);
     T_ERRNO(ENOSPC, volume_fsync(w.f));
     put(w.f, "on", 0);
     T_OK(volume_flush(w.f));
-    assert_string_equal(text_of(w.b.v, w.ino), "begun on");
+    assert_string_equal(text_of(w.b.v, w.ino) + size, "on");
     pair_end(&w);
 }
 
 TEST(appends_that_went_with_the_session_are_an_error_once)
 {
     struct pair w = log_begun();
-    put(w.f, "lost", 0);
+    const uint64_t size = gather(&w);
     fake_expire(w.a.client);
     T_ERRNO(EIO, volume_fsync(w.f));
     put(w.f, "on", 0);
     T_OK(volume_flush(w.f));
-    assert_string_equal(text_of(w.b.v, w.ino), "begun on");
+    assert_string_equal(text_of(w.b.v, w.ino) + size, "on");
     pair_end(&w);
 }
 

@@ -13,14 +13,15 @@
 struct shape {
     uint64_t size, off, n;
 };
-static const struct shape middle = {OLD_SIZE, KIB(100), MIB(1)},
+static const struct shape middle = {OLD_SIZE, KIB(100), MIB(1) + 1},
+                          record = {OLD_SIZE, KIB(100), MIB(1)},
                           extension = {OLD_SIZE, OLD_SIZE, KIB(600)},
                           across_end = {OLD_SIZE, OLD_SIZE - KIB(300), KIB(600)},
                           after_gap = {OLD_SIZE, OLD_SIZE + KIB(300), KIB(600)},
                           small_after_gap = {OLD_SIZE, OLD_SIZE + KIB(300), 10},
                           from_nothing = {0, 0, OLD_SIZE};
-static const struct shape *const shapes[] = {&middle,    &extension,       &across_end,
-                                             &after_gap, &small_after_gap, &from_nothing};
+static const struct shape *const shapes[] = {
+    &middle, &extension, &across_end, &after_gap, &small_after_gap, &from_nothing, &record};
 
 typedef void change(void);
 
@@ -364,7 +365,7 @@ TEST(blocks_are_sent_once_while_another_mount_updates_a_header)
 {
     begin();
     for (size_t i = 0; i < ARRAY_LEN(shapes); i++)
-        if (shapes[i] != &middle) /* that compares only the size */
+        if (shapes[i] != &middle && shapes[i] != &record) /* those overwrite */
             check_sent_once(shapes[i], update_header);
     end();
 }
@@ -461,6 +462,42 @@ TEST(blocks_of_a_session_that_has_timed_out_are_not_shown)
     T_ERRNO(EIO, volume_fsync(w.p.f));
     assert_int_equal(attr_of(w.p.b.v, w.p.ino).size, OLD_SIZE);
     close_both();
+    end();
+}
+
+/* --- records ---------------------------------------------------------------------------------- */
+
+static void flush_record(change *what, unsigned first, unsigned last)
+{
+    put_many(w.p.f, MINE, w.shape.n, w.shape.off);
+    interfere(what, first, last);
+    T_OK(volume_fsync(w.p.f));
+}
+
+TEST(a_record_that_is_sent_again_counts_each_filled_hole_once)
+{
+    begin();
+    open_both((struct shape){0, record.off, record.n}, O_RDWR);
+    resize_theirs(OLD_SIZE);
+    reset_mtime();
+    assert_int_equal(attr_of(w.p.a.v, w.p.ino).size, OLD_SIZE);
+    flush_record(append, 3, 3);
+    check_file();
+    check_count();
+    close_both();
+    end();
+}
+
+TEST(no_change_before_a_record_is_sent_again_spoils_the_file_or_its_usage)
+{
+    begin();
+    for (size_t i = 0; i < ARRAY_LEN(all_changes); i++) {
+        open_both(record, O_RDWR);
+        w.p.f->vn->raced_until_ns = UINT64_MAX;
+        flush_record(all_changes[i], 1, 1);
+        check_file();
+        close_both();
+    }
     end();
 }
 

@@ -21,11 +21,13 @@ static struct volume *v;
 static struct volume_file *f; /* open, or NULL */
 static fs_ino ino;
 static bool writeback;
+static struct cache *cache; /* of the next start; or NULL */
 
 static void start(void)
 {
     T_OK(saved_open(state_fd, &records, NULL));
     const struct volume_options o = {.client = client,
+                                     .cache = cache,
                                      .writeback = writeback,
                                      .saved = records,
                                      .recovers = true,
@@ -179,10 +181,17 @@ TEST_WITH(with_writeback_a_lost_buffer_fails_every_sync_until_it_is_acknowledged
 
 TEST_WITH(buffered_appends_are_reported, set_up, tear_down)
 {
+    struct cache *promised = cache =
+        cache_create(VOLUME_CACHE); /* appends are buffered only under a promise */
+    fake_promise(client, cache_listener(cache), true);
+    restart();
     reopen(O_WRONLY | O_APPEND);
     put(f, "stored", 0);
     put(f, "buffered", 0);
+    cache = NULL;
     restart();
+    fake_promise(client, NULL, false);
+    cache_destroy(promised);
     T_ERRNO(EIO, volume_fsync(f));
 }
 

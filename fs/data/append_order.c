@@ -1,0 +1,235 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Keeps buffered appends ahead of those that other mounts make later.
+ *
+ * Appends are buffered only while the leader has promised to recall the inode before another mount changes it. That
+ * recall stays late until they are stored. The other mount's append then loses its compare, and lands behind them.
+ *
+ * The promise is learned from a valid cache entry, but kept in the vnode. It outlasts the entry, which is invalid during
+ * each flush and may be evicted. It also outlasts a gap between two leases, because recalls come before the next lease.
+ *
+ * The flushers work on one file at a time, and another mount waits for one lease only. So recalled files have threads of
+ * their own, which exist only while there is work.
+ */
+#include "fs/data/data_impl.h"
+
+#include "cluster/base/thread.h"
+#include "cluster/client/lease.h"
+
+#define THREADS_MAX 16
+/* Longer than any change waits for a recall, and than the mount that has lost its compare needs for its next try. */
+#define RECALL_MS 2000
+/* After a promise or a lease was sought in vain, appends go without for so long. */
+#define UNPROMISED_MS 1000
+#define UNLEASED_MS   10000
+/* With write-back, so many appends go to the log before a round trip for the promise is worth while. */
+#define LOGGED_APPENDS 16
+
+static uint16_t shard_of(const struct vnode *vn)
+{
+    return (uint16_t)ino_shard(vn->ino);
+}
+
+/* --- the promise ------------------------------------------------------------------------------ */
+
+/* With vnode.lock held. A recall invalidates the entry before it takes that lock, so none is missed. */
+static void take_promise(struct vnode *vn)
+{
+    struct inode n;
+    vn->order.is_promised |=
+        cache_inode(vn->v->cache, clock_boot_ns(), vn->ino, NULL, &n) == CACHED_VALID &&
+        n.data_version == vn->appended;
+}
+
+/* With vnode.lock held. A write delegation makes entries valid without a promise, so with write-back only a reply counts. */
+static bool has_promise(struct vnode *vn)
+{
+    if (!vn->order.is_promised && !volume_has_log(vn->v))
+        take_promise(vn);
+    return vn->order.is_promised;
+}
+
+bool append_order_is_kept(struct vnode *vn)
+{
+    if (clock_mono_ns() < vn->order.yields_until_ns || !has_promise(vn))
+        return false;
+    client_keep_lease(vn->v->client, shard_of(vn));
+    return client_has_lease(vn->v->client, shard_of(vn));
+}
+
+void append_order_note_reply(struct vnode *vn, const struct txn *t)
+{
+    const bool is_logged = volume_has_logged(vn->v, vn->ino);
+    pthread_mutex_lock(&vn->lock);
+    vn->order.logged = is_logged ? vn->order.logged + 1 : 0;
+    if (t->promise.term)
+        take_promise(vn);
+    pthread_mutex_unlock(&vn->lock);
+}
+
+/* The reply to an append carries none if the block lies in another group. The caller has the flush slot, so no write of
+ * this mount keeps the entry invalid. */
+static void ask_for_promise(struct vnode *vn)
+{
+    struct txn t CLEANUP(txn_finish) = {.keep = true};
+    const struct cache_ask ask = cache_ask_inode(vn->v->cache, vn->ino);
+    struct inode n;
+    txn_get(&t, KEY(key_inode(vn->ino)));
+    if (volume_has_log(vn->v)) /* no delegation answers that, so the leader is asked */
+        txn_get(&t, KEY(key_orphan(vn->ino)));
+    if (volume_run_reads(vn->v, &t) || inode_decode(vn->ino, t.reply.reads[0].value, &n))
+        return;
+    cache_put_inode(vn->v->cache, ask, t.promise, clock_boot_ns(), &n);
+    vnode_learn(vn, &n);
+    append_order_note_reply(vn, &t);
+}
+
+static bool is_promised(struct vnode *vn)
+{
+    pthread_mutex_lock(&vn->lock);
+    const bool has = has_promise(vn);
+    pthread_mutex_unlock(&vn->lock);
+    return has;
+}
+
+static bool may_seek(struct vnode *vn)
+{
+    const struct append_order *o = &vn->order;
+    pthread_mutex_lock(&vn->lock);
+    const bool is_early = !o->is_promised && o->logged > 0 && o->logged < LOGGED_APPENDS;
+    const bool may = !is_early && clock_mono_ns() >= MAX(o->yields_until_ns, o->seeks_from_ns);
+    pthread_mutex_unlock(&vn->lock);
+    return may;
+}
+
+static bool pause_seeking(struct vnode *vn, unsigned ms)
+{
+    pthread_mutex_lock(&vn->lock);
+    vn->order.seeks_from_ns = clock_deadline(ms);
+    pthread_mutex_unlock(&vn->lock);
+    return false;
+}
+
+/* An idle mount has given its lease up, and on a slow link there are gaps between leases. The next one takes no longer
+ * than an append, and costs no request. */
+bool append_order_seek(struct vnode *vn)
+{
+    if (!may_seek(vn))
+        return false;
+    if (!client_await_lease(vn->v->client, shard_of(vn), clock_deadline(CALLBACK_LEASE_MS)))
+        return pause_seeking(vn, UNLEASED_MS);
+    if (!is_promised(vn) && vnode_claim(vn) == 0) {
+        if (!is_promised(vn))
+            ask_for_promise(vn);
+        vnode_release(vn);
+    }
+    return is_promised(vn) || pause_seeking(vn, UNPROMISED_MS);
+}
+
+/* --- recalls ---------------------------------------------------------------------------------- */
+
+struct recalled {
+    struct vnode *vn; /* a reference */
+    struct late_recall recall;
+    uint64_t until_ns; /* then nobody waits for it any more */
+};
+
+/* With vnode.lock held. */
+static bool has_appends(const struct vnode *vn)
+{
+    return vn->dirty.tail || vn->flushing.tail;
+}
+
+/* What it does not store in time is left to the flushers. An error waits in the vnode for its handles. */
+static void store_recalled(struct recalled *r)
+{
+    struct vnode *vn = r->vn;
+    if (clock_mono_ns() < r->until_ns && vnode_claim_until(vn, r->until_ns) == 0) {
+        pthread_mutex_lock(&vn->lock);
+        const bool is_due = has_appends(vn);
+        pthread_mutex_unlock(&vn->lock);
+        if (is_due)
+            (void)!vnode_flush(vn, FLUSH_MODIFY);
+        vnode_release(vn);
+    }
+    client_finish_recall(vn->v->client, r->recall);
+    vnode_put(vn);
+    g_free(r);
+}
+
+static void *recall_main(void *arg)
+{
+    struct volume *v = arg;
+    struct recalled *r;
+    pthread_mutex_lock(&v->lock);
+    while ((r = g_queue_pop_head(&v->data->recalled))) {
+        pthread_mutex_unlock(&v->lock);
+        store_recalled(r);
+        pthread_mutex_lock(&v->lock);
+    }
+    v->data->recall_threads--;
+    pthread_cond_broadcast(&v->data->recall_ended);
+    pthread_mutex_unlock(&v->lock);
+    return NULL;
+}
+
+/* Delays the recall that this thread is telling, if any, until the appends of vn are stored. */
+static void queue_recalled(struct vnode *vn)
+{
+    struct volume *v = vn->v;
+    struct data_state *d = v->data;
+    const struct recalled r = {vn, client_delay_recall(v->client), clock_deadline(RECALL_MS)};
+    pthread_mutex_lock(&v->lock);
+    if (!v->stopping && d->recall_threads < THREADS_MAX &&
+        thread_start_masked(NULL, recall_main, v) == 0)
+        d->recall_threads++;
+    const bool is_queued = !v->stopping && d->recall_threads > 0;
+    if (is_queued) {
+        vn->refs++;
+        g_queue_push_tail(&d->recalled, g_memdup2(&r, sizeof(r)));
+    }
+    pthread_mutex_unlock(&v->lock);
+    if (!is_queued) /* the flushers store them, and the delay ends with the lease */
+        vnode_mark_dirty(vn, true);
+}
+
+/* is_named: another mount is about to change this very inode. Otherwise it is unknown which promises have ended. */
+static void end_promise(struct vnode *vn, bool is_named)
+{
+    struct append_order *o = &vn->order;
+    struct inode n;
+    pthread_mutex_lock(&vn->lock);
+    if (o->is_promised && (is_named || cache_inode(vn->v->cache, clock_boot_ns(), vn->ino, NULL,
+                                                   &n) != CACHED_VALID)) {
+        o->is_promised = false;
+        o->awaited_until_ns = clock_deadline(RECALL_MS);
+    }
+    /* Each change of a third mount recalls the inode again, until the first recall is finished. */
+    const bool is_due = !o->is_promised && has_appends(vn) && clock_mono_ns() < o->awaited_until_ns;
+    if (is_due && is_named) /* or the other mount would lose each of its tries */
+        o->yields_until_ns = clock_deadline(RECALL_MS);
+    pthread_mutex_unlock(&vn->lock);
+    if (is_due)
+        queue_recalled(vn);
+}
+
+void append_order_on_recall(struct volume *v, fs_ino ino)
+{
+    if (ino) {
+        struct vnode *vn CLEANUP(vnode_put) = vnode_find(v, ino);
+        if (vn)
+            end_promise(vn, true);
+        return;
+    }
+    g_autoptr(GPtrArray) all = vnodes_all(v);
+    for (guint i = 0; i < all->len; i++)
+        end_promise(all->pdata[i], false);
+}
+
+void append_order_stop(struct volume *v)
+{
+    pthread_mutex_lock(&v->lock);
+    while (v->data->recall_threads > 0)
+        pthread_cond_wait(&v->data->recall_ended, &v->lock);
+    pthread_mutex_unlock(&v->lock);
+}
