@@ -412,4 +412,16 @@ TEST(a_reclaimed_block_is_not_skipped_as_a_hole)
     pair_end(&w);
 }
 
+TEST(an_unlinked_file_is_not_cloned_once_the_session_has_ended)
+{
+    struct pair w = pair_with_sparse_orphan();
+    struct volume_file *copy = create_file(w.a.v, "copy", O_RDWR);
+    put(w.f, "x", MIB(2));
+    T_OK(volume_fsync(w.f));
+    fake_expire(w.a.client);
+    assert_true(volume_clone(copy, w.f, 0, MIB(3)) < 0);
+    volume_file_close(copy);
+    pair_end(&w);
+}
+
 T_MAIN()
