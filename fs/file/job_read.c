@@ -14,6 +14,7 @@ struct pinned {
     uint64_t size;
     struct loan *loan; /* NULL: it was refused */
     uint64_t at, end;  /* the last block read; the first block beyond the loan */
+    bool met_hole;     /* in the present read */
 };
 
 static int pinned_create(struct vnode *vn, struct pinned **ret)
@@ -59,8 +60,10 @@ static bool read_block(struct volume *v, struct pinned *p, uint8_t *to, size_t n
         borrow(v, p, block);
         err = p->loan ? v->near->read(p->loan, &read) : -ERR_NOT_FOUND;
     }
-    if (err == 0)
+    if (err == 0 && read.got < n) {
         memset(to + read.got, 0, n - read.got);
+        p->met_hole = true;
+    }
     return err == 0;
 }
 
@@ -85,7 +88,11 @@ int64_t volume_read_pinned(struct volume_file *f, void *p, size_t n, uint64_t of
     int rc = f->pinned ? 0 : pinned_create(f->vn, &f->pinned);
     if (rc)
         return rc;
+    f->pinned->met_hole = false;
     size_t done = read_blocks(v, f->pinned, p, n, off);
+    rc = f->pinned->met_hole ? file_confirm_holes(f->vn) : 0;
+    if (rc)
+        return rc;
     int64_t rest = done < n ? volume_read(f, (uint8_t *)p + done, n - done, off + done) : 0;
     if (rest < 0)
         return rest;

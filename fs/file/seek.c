@@ -143,8 +143,7 @@ static int next_hole(struct search *s, uint64_t from, uint64_t *ret)
     return rc;
 }
 
-/* The file may have lost its last name, and then blocks, during the search. */
-static int confirm_holes(struct vnode *vn)
+int file_confirm_holes(struct vnode *vn)
 {
     struct inode now;
     const int rc = vnode_newest(vn, &now);
@@ -166,7 +165,7 @@ int64_t volume_seek(struct volume_file *f, uint64_t off, int whence)
         rc = whence == SEEK_DATA ? next_data(&s, off / FS_BLOCK, &block)
                                  : next_hole(&s, off / FS_BLOCK, &block);
     if (rc == 0 && !s.full && off / FS_BLOCK < s.end)
-        rc = confirm_holes(f->vn);
+        rc = file_confirm_holes(f->vn);
     g_array_free(s.buffered, TRUE);
     if (rc)
         return rc;

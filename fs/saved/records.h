@@ -14,7 +14,7 @@
 #define SAVED_VERSION_OLDEST 1
 #define SAVED_VERSION        2
 
-/* X(kind, its struct, the size of that), numbered from 1. */
+/* X(kind, its struct, the size of that), numbered from 1. SAVED_CLIENT has a struct batch_receipts as its tail. */
 #define SAVED_KINDS(X)                                                                             \
     X(SAVED_SERVER, saved_server, 280)                                                             \
     X(SAVED_CLIENT, client_journal, 32800)                                                         \
