@@ -3,7 +3,7 @@
 #include "fs/data/data.h"
 #include "fs/fuse/base/lock_fence.h"
 #include "fs/fuse/handles.h"
-#include "fs/lock/owners.h"
+#include "fs/lock/lock.h"
 
 static void list(void *daemon, GArray *ret)
 {

@@ -288,7 +288,8 @@ static void make(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mod
     struct request r;
     int err = -EEXIST;
 
-    request_begin(&r, req);
+    if (!request_begin_change(&r, req))
+        return;
     if (snapdir_is(parent)) {
         snapdir_mkdir(&r, parent, name);
         return;

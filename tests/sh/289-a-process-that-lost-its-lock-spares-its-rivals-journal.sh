@@ -65,7 +65,8 @@ def locker():
     os.fsync(data)
     await_loss()
     for call in ((os.unlink, "data"), (os.rename, "data", "other"), (os.truncate, "data", 1), (os.write, data, b"x"),
-                 (os.open, "data", os.O_WRONLY | os.O_TRUNC), (os.open, "new", os.O_WRONLY | os.O_CREAT)):
+                 (os.open, "data", os.O_WRONLY | os.O_TRUNC), (os.open, "new", os.O_WRONLY | os.O_CREAT),
+                 (os.mkdir, "new"), (os.symlink, "data", "new"), (os.chmod, "data", 0o600), (os.utime, "data")):
         error = in_thread(*call)
         assert error and error.errno == errno.EIO, (call, error)
     assert os.read(data, 1) == b""

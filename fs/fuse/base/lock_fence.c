@@ -64,6 +64,7 @@ struct lock_fence {
     uint64_t pruned_ns;
 };
 
+/* Extended attributes are left out, because they also carry the command that resumes a mount. */
 bool lock_fence_covers(uint32_t opcode, const void *in)
 {
     switch (opcode) {
@@ -72,8 +73,10 @@ bool lock_fence_covers(uint32_t opcode, const void *in)
     case FUSE_WRITE: /* the page of a mapping names no process */
         return !(((const struct fuse_write_in *)in)->write_flags & FUSE_WRITE_CACHE);
     case FUSE_SETATTR:
-        return ((const struct fuse_setattr_in *)in)->valid & FATTR_SIZE;
     case FUSE_CREATE:
+    case FUSE_MKDIR:
+    case FUSE_MKNOD:
+    case FUSE_SYMLINK:
     case FUSE_FALLOCATE:
     case FUSE_COPY_FILE_RANGE:
     case FUSE_UNLINK:
