@@ -63,10 +63,10 @@ struct vnode {
     uint64_t base_version;
     struct file_users users;
     unsigned writable; /* handles that may write */
-    bool
-        capability_removed; /* while there was one, and after the last empty setattr (fs/tree/attr.c) */
-    uint64_t writer;        /* session_pin.writer of the last write to them */
-    bool mixed;             /* they may also hold data of other writers */
+    /* While there was one, and after the last setattr without fields (fs/tree/attr.c). */
+    bool capability_removed;
+    uint64_t writer;       /* session_pin.writer of the last write to them */
+    bool mixed;            /* they may also hold data of other writers */
     struct setattr *along; /* flush slot: goes with the flush's last transaction; or NULL */
     struct rollback rollback;
     struct quota_hold hold; /* for the growth that its buffers will cause */
