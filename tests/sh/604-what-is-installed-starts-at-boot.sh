@@ -31,8 +31,8 @@ setting() { sed -n "s/^$1=//p" $unit; }
 lost=$(setting CapabilityBoundingSet | tr -d '~' | tr 'A-Z ' 'a-z,' | sed 's/cap_/-/g')
 [ -n "$lost" ] || fail "no capabilities in $unit"
 raftfsd() { # -c DIR/n1.conf
-    # shellcheck disable=SC2034 # the command of the unit names it
-    DIR=$(dirname "$2")
+    # shellcheck disable=SC2034 # the command of the unit names them
+    DIR=$(dirname "$2") OPTIONS=
     command=$(setting ExecStart | sed "s/%i/n1/")
     eval "exec setpriv --no-new-privs --bounding-set $lost $command"
 }
