@@ -20,14 +20,14 @@ cat >worker.py <<'END'
 import contextlib, os, sys
 
 directory, change = sys.argv[1:]
-cut = open("cut")
+gate = open("gate")
 fd = os.open(f"{directory}/{change}", os.O_WRONLY | (os.O_APPEND if change == "append" else 0))
 for _ in range(2):  # from the second on, appends are buffered
     os.write(fd, b"a")
 os.fsync(fd)
 os.chdir(directory)
 os.write(1, b"ready\n")
-cut.read()
+gate.read()
 os.write(1, b"goes on\n")
 with contextlib.suppress(OSError):
     os.rename("rename", "renamed") if change == "rename" else os.write(fd, b"late")
@@ -36,7 +36,7 @@ with contextlib.suppress(OSError):
 END
 said() { [ "$(cat ./*.said | grep -c "$1")" = 12 ]; }
 
-mkfifo cut && exec 8<>cut || fail "mkfifo"
+mkfifo gate && exec 8<>gate || fail "mkfifo"
 holders=
 for kind in $kinds; do
     options=conf=$T/cluster/client.conf
