@@ -262,6 +262,8 @@ NODISCARD int64_t volume_write(struct volume_file *f, const void *p, size_t n, u
  * short count and no error. So a loss that such a write reports is reported again, by the write that continues there or by flush or fsync. */
 NODISCARD int64_t volume_write_piece(struct volume_file *f, const void *p, size_t n, uint64_t off,
                                      const struct volume_caller *who);
+/* volume_write for the page of a mapping, if the caller will flush the file. */
+NODISCARD int64_t volume_buffer_page(struct volume_file *f, const void *p, size_t n, uint64_t off);
 NODISCARD int volume_file_usable(struct volume_file *f); /* the error of f that is due (Sessions) */
 /* volume_setattr through an open file, as ftruncate(2). After a truncation to 0, by this or by O_TRUNC, a
  * flush that fails with -ENOSPC restores the old contents, if rollback_applies (rollback.h). */

@@ -270,7 +270,7 @@ static int rewrite_error(struct vnode *vn, struct rewrite_watch w)
 }
 
 static int64_t write_or_append(struct volume_file *f, const void *p, size_t n, uint64_t off,
-                               const struct volume_caller *who)
+                               const struct volume_caller *who, bool may_buffer)
 {
     struct vnode *vn = f->vn;
     bool plain = who && !capable_on_mount(who, CAP_FSETID);
@@ -302,7 +302,7 @@ static int64_t write_or_append(struct volume_file *f, const void *p, size_t n, u
     if (rc)
         return rc == -EDQUOT ? file_exceeds_quota(f) : rc;
     f->wrote = true;
-    const bool waits = !append && (!who || file_bypasses(f->flags));
+    const bool waits = !append && (!may_buffer || file_bypasses(f->flags));
     struct write_waiter waiter = {0};
     const struct rewrite_watch rewrite = waits ? watch_rewrite(vn) : (struct rewrite_watch){0};
     int64_t done = append ? file_append(f, session, p, n, plain)
@@ -328,13 +328,26 @@ static int64_t sync_if_due(struct volume_file *f, int64_t done)
     return rc ? rc : done;
 }
 
+static int64_t write_page(struct volume_file *f, const void *p, size_t n, uint64_t off,
+                          bool may_buffer)
+{
+    int64_t done = sync_if_due(f, write_or_append(f, p, n, off, NULL, may_buffer));
+    if (done < 0)
+        file_note_lost_page(f, off, n, (int)done);
+    return done;
+}
+
 int64_t volume_write(struct volume_file *f, const void *p, size_t n, uint64_t off,
                      const struct volume_caller *who)
 {
-    int64_t done = sync_if_due(f, write_or_append(f, p, n, off, who));
-    if (!who && done < 0)
-        file_note_lost_page(f, off, n, (int)done);
-    return who ? file_note_result(f, done) : done;
+    if (!who)
+        return write_page(f, p, n, off, false);
+    return file_note_result(f, sync_if_due(f, write_or_append(f, p, n, off, who, true)));
+}
+
+int64_t volume_buffer_page(struct volume_file *f, const void *p, size_t n, uint64_t off)
+{
+    return write_page(f, p, n, off, true);
 }
 
 int64_t volume_write_piece(struct volume_file *f, const void *p, size_t n, uint64_t off,

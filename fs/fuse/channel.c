@@ -213,10 +213,14 @@ void channel_serve(const struct daemon *d, struct fuse_in_header *h, size_t n)
         n = h->len;
     }
     resolve_nodes(d, h);
+    struct dirty_pages_request pages;
+    if (!dirty_pages_begin(&pages, h))
+        return;
     op_stats_begin(h);
     if (!snapdir_intercept(d, h))
         fuse_session_process_buf(d->session, &(struct fuse_buf){.mem = h, .size = n});
     op_stats_end();
+    dirty_pages_end(&pages);
 }
 
 /* Has libfuse write its answer to a pipe, which takes the device's place meanwhile. Returns the length,

@@ -247,6 +247,7 @@ const struct fuse_lowlevel_ops *daemon_ops(void); /* ops.c; called once */
 /* --- ops_lock.c --- */
 
 struct unlock_barrier *locks_create_barrier(struct volume *v); /* its callers are requests */
+void locks_start_paying(struct daemon *d); /* after handles_restore */
 void ops_lock_fill(struct fuse_lowlevel_ops *ops);
 /* FLUSH: a descriptor was closed, the locks of its process go. 0 or an errno. */
 NODISCARD int locks_closed(struct request *r, fuse_ino_t ino, const struct fuse_file_info *fi);

@@ -77,6 +77,8 @@ void handle_publish(struct handle *h, struct fuse_file_info *fi)
         synth_save_as(h->synth, fi->fh);
     } else {
         file_save_as(h->file, fi->fh);
+        if ((fi->flags & O_ACCMODE) == O_RDWR)
+            page_cache_allow_mapping(&h->pages);
     }
     saved_commit(h->record, SAVED_HANDLE);
 }
@@ -155,6 +157,10 @@ static bool reopen(struct daemon *d, struct handle *h)
         h->file = file_inherit(d->volume, r->number);
         if (h->file)
             page_cache_inherit(d->kcache, r->node, (r->flags & O_ACCMODE) != O_WRONLY, &h->pages);
+        if (h->file && (r->flags & O_ACCMODE) == O_RDWR) {
+            page_cache_allow_mapping(&h->pages);
+            dirty_pages_inherit(r->node);
+        }
     }
     return h->file || h->synth;
 }

@@ -278,6 +278,8 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *p, size_t size,
         }
         if (is_direct(fi))
             n = write_direct(&r, h, p, size, (uint64_t)off, fi->flags & O_APPEND);
+        else if (fi->writepage && dirty_pages_may_buffer(ino))
+            n = volume_buffer_page(h->file, p, size, (uint64_t)off);
         else
             n = volume_write_piece(h->file, p, size, (uint64_t)off, fi->writepage ? NULL : &r.who);
         if (n != (int64_t)size)

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/file.h>
+#include "cluster/base/clock.h"
 #include "cluster/base/log.h"
 #include "fs/data/data.h"
 #include "fs/fuse/base/held_locks.h"
@@ -60,23 +61,48 @@ static bool is_cancelled(void *request UNUSED)
     return volume_backoff(0) < 0;
 }
 
-static int pay(void *barrier, fs_ino locked UNUSED, const struct lock_debt *debt)
+/* The time is taken after dirty_pages_owe, so that a payment that has missed these pages finds its debt changed. */
+static int settle_pages(void *volume, void *request, const struct fuse_in_header *h)
 {
-    return barrier_pay(barrier, debt);
-}
-
-static bool is_paid(void *barrier, const struct lock_debt *debt)
-{
-    return barrier_is_paid(barrier, debt);
+    if (!dirty_pages_owe(h->nodeid, h->pid))
+        return 0;
+    const struct lock_debt debt = lock_debt_of_pages(clock_mono_ns());
+    return locks_defer(volume, h->nodeid, &debt, false)
+               ? 0
+               : dirty_pages_write_back(h->nodeid, is_cancelled, request);
 }
 
 struct unlock_barrier *locks_create_barrier(struct volume *v)
 {
-    static const struct barrier_ops ops = {unstored, store, defer, deferred, is_cancelled};
-    struct unlock_barrier *b = barrier_create(&ops, v);
+    static const struct barrier_ops ops = {unstored, store,        defer,
+                                           deferred, is_cancelled, settle_pages};
 
-    locks_set_debtor(v, (struct lock_debtor){pay, is_paid, b});
-    return b;
+    return barrier_create(&ops, v);
+}
+
+/* --- for the delegations --- */
+
+static int pay(void *daemon, fs_ino locked, const struct lock_debt *debt)
+{
+    const struct daemon *d = daemon;
+
+    if (debt->has_pages && (dirty_pages_write_back(locked, is_cancelled, NULL) < 0 ||
+                            inode_flush(d->volume, locked, FLUSH_SYNC) == -EINTR))
+        return -EINTR;
+    return barrier_pay(d->barrier, debt);
+}
+
+static bool is_paid(void *daemon, fs_ino locked, const struct lock_debt *debt)
+{
+    const struct daemon *d = daemon;
+
+    return barrier_is_paid(d->barrier, debt) &&
+           (!debt->has_pages || dirty_pages_prove_clean(locked));
+}
+
+void locks_start_paying(struct daemon *d)
+{
+    locks_set_debtor(d->volume, (struct lock_debtor){pay, is_paid, d, slot_park});
 }
 
 /* --- requests --- */
@@ -155,8 +181,11 @@ static void set_lock(fuse_req_t req, fuse_ino_t ino, const struct fuse_file_info
     locks_thread_report(NULL);
     if (unlock && lock->flock && err == 0)
         (void)lock_owners_set(r.d->lock_owners, ino, lock, 0);
-    if (!unlock && err == 0)
-        invalidate_stale_pages(r.d->kcache, ino);
+    if (!unlock && err == 0 && invalidate_is_due(r.d->kcache, ino)) {
+        slot_park(true);
+        invalidate_for_lock(r.d->kcache, ino);
+        slot_park(false);
+    }
     request_error(&r, err);
 }
 

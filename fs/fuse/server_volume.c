@@ -243,6 +243,7 @@ static int prepare(struct server *s, struct errmsg *msg)
         return errmsg_set(msg, -ERR_IO, "out of file descriptors");
     attr_cache_publish(d->kcache, &s->record->cached_until_ns);
     handles_restore(d);
+    locks_start_paying(d);
     if (evictor_create(d->session, d->nodes, d->volume, &s->evictor) < 0 ||
         kcache_start(d->kcache, d->session) < 0)
         return errmsg_set(msg, -ERR_IO, "cannot start a thread");

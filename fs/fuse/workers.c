@@ -20,7 +20,7 @@ struct workers {
     sem_t over; /* unlike a condition, a signal ends the wait for it */
     pthread_mutex_t lock;
     pthread_cond_t gone; /* the last one */
-    unsigned count, idle;
+    unsigned count, idle, parked;
     uint64_t needed_ms; /* when the last idle worker was last taken */
     int error;
 };
@@ -41,6 +41,28 @@ static int add_worker(struct workers *w)
     return 0;
 }
 
+/* With the lock. If that fails, the next request waits for a running one. */
+static void keep_one_idle(struct workers *w)
+{
+    if (w->idle == 0 && w->count < WORKERS_MAX + w->parked)
+        (void)add_worker(w);
+}
+
+static void on_park(void *workers, bool on)
+{
+    struct workers *w = workers;
+
+    pthread_mutex_lock(&w->lock);
+    w->parked = on ? w->parked + 1 : w->parked - 1;
+    keep_one_idle(w);
+    pthread_mutex_unlock(&w->lock);
+}
+
+static bool may_have_dirty_pages(void *kcache, uint64_t ino)
+{
+    return page_cache_may_be_dirty(kcache, ino);
+}
+
 /* False: there are enough idle ones without this one, which does not count as idle any more. */
 static bool serve(struct workers *w, struct fuse_in_header *h, size_t n)
 {
@@ -52,8 +74,7 @@ static bool serve(struct workers *w, struct fuse_in_header *h, size_t n)
     pthread_mutex_lock(&w->lock);
     if (--w->idle == 0)
         w->needed_ms = clock_mono_ms();
-    if (w->idle == 0 && w->count < WORKERS_MAX)
-        (void)add_worker(w); /* or the next request waits for this one */
+    keep_one_idle(w);
     pthread_mutex_unlock(&w->lock);
     reporter_count_call(w->d->reporter, h);
     slot_await_unlocks();
@@ -121,6 +142,8 @@ int workers_run(struct daemon *d)
     sigset_t all, before;
 
     (void)sem_init(&w.over, 0, 0);
+    slots_on_park(d->slots, on_park, &w);
+    dirty_pages_attach(d->session, may_have_dirty_pages, d->kcache);
     (void)sigfillset(&all);
     slots_allow_crashes(&all);
     (void)pthread_sigmask(SIG_BLOCK, &all, &before);
@@ -137,6 +160,7 @@ int workers_run(struct daemon *d)
     while (w.count)
         pthread_cond_wait(&w.gone, &w.lock);
     pthread_mutex_unlock(&w.lock);
+    dirty_pages_detach();
     (void)sem_destroy(&w.over);
     return err ? err : w.error;
 }

@@ -213,8 +213,10 @@ int op_write(struct op *r)
     if (!mapped)
         volume_file_set_flags(h->file, guest_flags_decode(in->flags));
     const struct guest_file_state before = file_state_of(r, r->ino);
-    int64_t n =
-        volume_write_piece(h->file, r->data.p, r->data.n, in->offset, mapped ? NULL : &r->who);
+    int64_t n = mapped && (in->write_flags & GUEST_WRITE_MAY_BUFFER)
+                    ? volume_buffer_page(h->file, r->data.p, r->data.n, in->offset)
+                    : volume_write_piece(h->file, r->data.p, r->data.n, in->offset,
+                                         mapped ? NULL : &r->who);
     if (n < 0)
         return handle_keep_loss(r, h, (int)n);
     r->before_write = before;

@@ -97,6 +97,9 @@ static inline void guest_set_epoch(void *header, uint16_t epoch)
  * sends it again. No operation fails with this number. */
 #define GUEST_UNBOUND EREMCHG
 
+/* Among the write_flags of a mapped page: it may be buffered, because an unlock of the file follows. */
+#define GUEST_WRITE_MAY_BUFFER (1U << 31)
+
 /* --- losses --- */
 
 /* Flags of a FLUSH, in its field `unused`. */

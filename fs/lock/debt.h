@@ -25,6 +25,7 @@ enum debt_scope {
 /* Zeroed, it is none. */
 struct lock_debt {
     enum debt_scope scope;
+    bool has_pages;              /* also what was changed through mappings of the locked file */
     uint64_t since_ns, until_ns; /* by clock_mono_ns: the grant, and the release */
     unsigned n_processes;
     uint32_t processes[DEBT_PROCESSES_MAX];
@@ -41,12 +42,27 @@ static inline void lock_debt_add_process(struct lock_debt *d, uint32_t process)
         d->scope = DEBT_EVERYONE;
 }
 
+/* Only the locked file's pages, as of now. */
+static inline struct lock_debt lock_debt_of_pages(uint64_t now_ns)
+{
+    return (struct lock_debt){
+        .scope = DEBT_ABANDONED, .has_pages = true, .since_ns = now_ns, .until_ns = now_ns};
+}
+
+/* Of a sum and what has become of it, to which processes are only added. */
+static inline bool lock_debt_equal(const struct lock_debt *a, const struct lock_debt *b)
+{
+    return a->scope == b->scope && a->has_pages == b->has_pages && a->since_ns == b->since_ns &&
+           a->until_ns == b->until_ns && a->n_processes == b->n_processes;
+}
+
 /* The sum may cover more than both, never less. */
 static inline void lock_debt_add(struct lock_debt *sum, const struct lock_debt *d)
 {
     sum->since_ns = sum->scope == DEBT_NONE ? d->since_ns : MIN(sum->since_ns, d->since_ns);
     sum->until_ns = MAX(sum->until_ns, d->until_ns);
     sum->scope = MAX(sum->scope, d->scope);
+    sum->has_pages |= d->has_pages;
     for (unsigned i = 0; i < d->n_processes; i++)
         lock_debt_add_process(sum, d->processes[i]);
 }

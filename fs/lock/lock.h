@@ -36,10 +36,14 @@ void delegations_stop(struct volume *v); /* what cannot be returned ends with th
 /* Pays the debts of delegations. Any thread calls it, without a mutex of the volume. */
 struct lock_debtor {
     int (*pay)(void *ctx, fs_ino locked, const struct lock_debt *debt); /* 0 or -EINTR */
-    bool (*is_paid)(void *ctx, const struct lock_debt *debt);           /* sends no request */
-    void *ctx;                                                          /* outlives the volume */
+    /* It sends no request to the cluster. */
+    bool (*is_paid)(void *ctx, fs_ino locked, const struct lock_debt *debt);
+    void *ctx; /* outlives the volume */
+    /* Around a wait for another thread's payment of pages, which needs the mount's workers. It may be NULL. */
+    void (*park)(bool on);
 };
-void locks_set_debtor(struct volume *v, struct lock_debtor debtor); /* before locks_defer */
+/* Once, before locks_defer. The delegations of an earlier process are kept until then, since they may owe pages. */
+void locks_set_debtor(struct volume *v, struct lock_debtor debtor);
 /* Before an unlock: leaves its debt to the delegation of the file's locks, which pays before another mount gets one.
  * may_take: it takes a delegation if no other mount has or awaits a lock. False: the caller must pay. */
 bool locks_defer(struct volume *v, fs_ino ino, const struct lock_debt *debt, bool may_take);

@@ -19,7 +19,7 @@ struct lock_delegation {
     bool busy;  /* atomic, changed with vnode.lock: a thread writes the row, and the others wait */
     bool given; /* vnode.lock: it is committed, and the list is newer than the row */
     bool due;   /* delegations.lock: to be returned at once */
-    bool is_handed_over;   /* delegations.lock: to the payers */
+    bool is_handed_over;   /* delegations.lock: to the payers; or there is no debtor yet */
     struct lock_debt debt; /* vnode.lock */
     _Atomic bool has_debt; /* the same, for the thread that returns them */
     struct cache_ask ask;
@@ -51,13 +51,30 @@ static void lock_delegation_free(struct lock_delegation *d)
     g_free(d);
 }
 
+/* With vnode.lock held, which it releases. */
+static int wait_parked(struct vnode *vn, void (*park)(bool on))
+{
+    int rc = 0;
+    pthread_mutex_unlock(&vn->lock);
+    park(true);
+    pthread_mutex_lock(&vn->lock);
+    while (rc == 0 && locks_of(vn)->delegation && locks_of(vn)->delegation->busy)
+        rc = vnode_wait(vn);
+    pthread_mutex_unlock(&vn->lock);
+    park(false);
+    pthread_mutex_lock(&vn->lock);
+    return rc;
+}
+
 /* With vnode.lock held: NULL: there is none, or *ret_rc is an error. */
 static struct lock_delegation *wait_idle(struct vnode *vn, int *ret_rc)
 {
     struct lock_delegation *d;
     *ret_rc = 0;
-    while ((d = locks_of(vn)->delegation) && d->busy && *ret_rc == 0)
-        *ret_rc = vnode_wait(vn);
+    while ((d = locks_of(vn)->delegation) && d->busy && *ret_rc == 0) {
+        void (*park)(bool on) = d->debt.has_pages ? vn->v->delegations->debtor.park : NULL;
+        *ret_rc = park ? wait_parked(vn, park) : vnode_wait(vn);
+    }
     return *ret_rc ? NULL : d;
 }
 
@@ -166,7 +183,7 @@ static int pay_debt(struct vnode *vn)
         return rc;
     pthread_mutex_lock(&vn->lock);
     struct lock_delegation *d = locks_of(vn)->delegation;
-    if (d && memcmp(&d->debt, &debt, sizeof(debt)) == 0 && !vn->suspended &&
+    if (d && lock_debt_equal(&d->debt, &debt) && !vn->suspended &&
         client_session(vn->v->client) == d->session)
         set_debt(d, (struct lock_debt){0});
     pthread_mutex_unlock(&vn->lock);
@@ -177,7 +194,7 @@ bool lock_delegation_owes(struct vnode *vn)
 {
     const struct lock_debtor *debtor = &vn->v->delegations->debtor;
     const struct lock_debt debt = debt_of(vn);
-    return debt.scope != DEBT_NONE && !debtor->is_paid(debtor->ctx, &debt);
+    return debt.scope != DEBT_NONE && !debtor->is_paid(debtor->ctx, vn->ino, &debt);
 }
 
 GArray *lock_delegation_move(struct vnode *vn, uint64_t session)
@@ -188,10 +205,37 @@ GArray *lock_delegation_move(struct vnode *vn, uint64_t session)
     return d->list;
 }
 
+static void inherit_debt(struct delegations *all, fs_ino ino)
+{
+    struct vnode *vn CLEANUP(vnode_put) = vnode_get(all->v, ino);
+    pthread_mutex_lock(&vn->lock);
+    pthread_mutex_lock(&all->lock);
+    struct lock_delegation *d = locks_of(vn)->delegation;
+    if (d) {
+        set_debt(d, lock_debt_of_pages(clock_mono_ns()));
+        d->is_handed_over = false;
+    }
+    pthread_cond_signal(&all->wake);
+    pthread_mutex_unlock(&all->lock);
+    pthread_mutex_unlock(&vn->lock);
+}
+
 void locks_set_debtor(struct volume *v, struct lock_debtor debtor)
 {
-    if (v->delegations)
-        v->delegations->debtor = debtor;
+    struct delegations *all = v->delegations;
+    g_autoptr(GArray) inherited = g_array_new(FALSE, FALSE, sizeof(fs_ino));
+    if (!all)
+        return;
+    pthread_mutex_lock(&all->lock);
+    all->debtor = debtor;
+    for (const GList *l = all->all.head; l; l = l->next) {
+        const struct lock_delegation *d = l->data;
+        if (d->is_handed_over)
+            g_array_append_val(inherited, d->vn->ino);
+    }
+    pthread_mutex_unlock(&all->lock);
+    for (guint i = 0; i < inherited->len; i++)
+        inherit_debt(all, g_array_index(inherited, fs_ino, i));
 }
 
 /* --- returning -------------------------------------------------------------------------------- */
@@ -522,7 +566,7 @@ static int restore(struct volume *v)
         struct lock_delegation *d = begin(vn, list, r->session);
         saved_remove(r);
         if (d) {
-            d->given = true;
+            d->given = d->is_handed_over = true;
             d->used_ns = 0;
             end(d, false);
         }

@@ -8,6 +8,9 @@
 /* Offsets of SQLite's locks in the file NAME-shm. */
 #define SQLITE_BRIEF_FIRST 120
 #define SQLITE_LASTING     128
+/* And those of a database. */
+#define SQLITE_DATABASE_FIRST 0x40000000
+#define SQLITE_DATABASE_LAST  (SQLITE_DATABASE_FIRST + 511)
 
 enum owner_kind { OWNER_FCNTL, OWNER_FLOCK, OWNER_UNKNOWN };
 
@@ -177,6 +180,42 @@ bool held_locks_is_sqlite_wal(const struct held_locks *all, const struct fuse_in
     for (guint i = 0; (l = lock_at(locks, i)); i++)
         if (owns(h, l) && l->start == SQLITE_LASTING && l->end == SQLITE_LASTING)
             return true;
+    return false;
+}
+
+static bool is_in_sqlite_database(uint64_t start, uint64_t end)
+{
+    return start >= SQLITE_DATABASE_FIRST && end <= SQLITE_DATABASE_LAST;
+}
+
+/* A further reader of SQLite's lasting lock cannot find the pages older than the first one did. Locks from before a
+ * restart have no known range, and may be that lock. */
+bool held_locks_may_guard_pages(const struct held_locks *all, const struct fuse_in_header *h)
+{
+    const struct fuse_file_lock *want = &request_lock(h)->lk;
+
+    if (is_in_sqlite_database(want->start, want->end) || held_locks_is_sqlite_wal(all, h))
+        return false;
+    if (want->start < SQLITE_BRIEF_FIRST || want->end > SQLITE_LASTING)
+        return true;
+    const GArray *locks = g_hash_table_lookup(all->files, &h->nodeid);
+    const struct held_lock *l;
+    for (guint i = 0; (l = lock_at(locks, i)); i++) {
+        const bool is_lasting = l->start == SQLITE_LASTING && l->end == l->start && !l->exclusive;
+        if (l->owner.kind == OWNER_UNKNOWN || (is_lasting && want->start == SQLITE_LASTING))
+            return false;
+    }
+    return true;
+}
+
+bool held_locks_end_page_guard(const struct held_locks *all, const struct fuse_in_header *h)
+{
+    const GArray *locks = g_hash_table_lookup(all->files, &h->nodeid);
+    const struct held_lock *l;
+
+    for (guint i = 0; (l = lock_at(locks, i)); i++)
+        if (l->exclusive && releases(h, l) && !is_in_sqlite_database(l->start, l->end))
+            return held_locks_may_guard_pages(all, h);
     return false;
 }
 

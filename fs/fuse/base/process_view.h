@@ -3,8 +3,8 @@
  * process_view.h - what /proc shows of any process of the machine: its relatives, its age and its open files.
  *
  * Any process may be in execve(2), and wait there for this mount. Linux then makes a reader of its `stat`, and of the
- * links in its `fd`, wait too. It does not do so for `status`, `fdinfo` and `mountinfo`. So only the two functions that
- * say so can wait, and only for a second. Any thread.
+ * links in its `fd`, wait too. It does not do so for `status`, `fdinfo` and `mountinfo`. So only the functions that
+ * say so can wait. Any thread.
  */
 #pragma once
 
@@ -31,7 +31,7 @@ struct process_kin {
 };
 bool process_kin(pid_t process, struct process_kin *ret); /* false: it is gone or hidden */
 
-/* These may wait. If they cannot tell, the first is true and the second false. boot_ns: as of clock_boot_ns. */
+/* These may wait for a second. If they cannot tell, the first is true and the second false. boot_ns: as of clock_boot_ns. */
 bool process_had_started(pid_t process, uint64_t boot_ns);
 bool process_has_terminal(pid_t process);
 
@@ -40,3 +40,7 @@ bool process_has_terminal(pid_t process);
 typedef bool process_file_fn(const void *ctx, uint64_t ino, bool is_writable);
 bool process_find_file(pid_t process, process_file_fn *matches, const void *ctx, uint64_t *ret_ino);
 bool process_has_as_stderr(pid_t thread, uint64_t ino); /* a file of this mount */
+/* A duplicate of one of the process's descriptors of a file of this mount, or a negative errno. That takes no path, no
+ * permission for the file and no request, but the right to trace the process. If the process has just replaced that
+ * descriptor, the duplicate is of another file. It may wait without a limit. */
+int process_duplicate_fd(pid_t process, uint64_t ino);

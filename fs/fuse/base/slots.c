@@ -35,6 +35,7 @@ struct slot {
     enum request_kind kind;
     bool has_buffer, repeated, interrupted;
     bool overdue; /* a FLUSH that was answered early, and still has to release locks */
+    bool is_parked;
     uint64_t since_ns;
     uint8_t headroom[SLOT_HEADROOM];
     uint64_t copy[]; /* for the handlers, unless it is a WRITE */
@@ -47,6 +48,8 @@ struct slots {
     GPtrArray *receipts;
     GSList *given_up;    /* slots that slots_stand_by has answered, whose receipts may be in use */
     size_t queued_bytes; /* by slots_stand_by */
+    void (*on_park)(void *ctx, bool on);
+    void *park_ctx;
 
     pthread_mutex_t lock; /* guards what follows */
     pthread_cond_t changed;
@@ -340,6 +343,29 @@ void slot_await_unlocks(void)
     pthread_mutex_unlock(&s->lock);
 }
 
+/* --- requests that wait for others --- */
+
+void slots_on_park(struct slots *s, void (*fn)(void *ctx, bool on), void *ctx)
+{
+    s->on_park = fn;
+    s->park_ctx = ctx;
+}
+
+void slot_park(bool on)
+{
+    if (!current)
+        return;
+    struct slots *s = current->owner;
+    if (on)
+        pthread_mutex_lock(&s->lock);
+    else
+        lock_unpaused(s);
+    current->is_parked = on;
+    pthread_mutex_unlock(&s->lock);
+    if (s->on_park)
+        s->on_park(s->park_ctx, on);
+}
+
 /* --- before an upgrade --- */
 
 static bool must_finish(const struct fuse_in_header *h)
@@ -366,7 +392,7 @@ static bool may_be_left(const struct slots *s, const struct slot *slot)
 
     if (clock_mono_ns() < slot->since_ns + BLOCKED_NS || is_forget(h))
         return false;
-    return !must_finish(h) || is_answered(s, h);
+    return !must_finish(h) || slot->is_parked || is_answered(s, h);
 }
 
 static bool is_quiet(const struct slots *s)

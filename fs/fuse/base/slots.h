@@ -54,6 +54,13 @@ void slot_owe_unlock(bool on);
  * FLUSH to another process, whose lock must then wait for it. */
 void slot_await_unlocks(void);
 
+/* Around a wait for further requests of the kernel, by a request that may still be repeated. Such waits could take
+ * all workers, and a pause starts none of those requests. So a parked one does not count as a worker, and does not hold
+ * up a pause; it goes on only after it. It does nothing on a thread without a request. */
+void slot_park(bool on);
+/* Before the first request. `fn` runs on the request's thread, and sees to it that another one reads. */
+void slots_on_park(struct slots *s, void (*fn)(void *ctx, bool on), void *ctx);
+
 /* Starts no more requests, and waits until an exit would fail none. False: that was not so by until_ns. */
 NODISCARD bool slots_pause(struct slots *s, uint64_t until_ns);
 void slots_resume(struct slots *s);

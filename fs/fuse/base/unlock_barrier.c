@@ -89,6 +89,19 @@ static struct lock_debt debt_of(const struct barrier_request *r, uint64_t handle
     return debt;
 }
 
+static int settle_pages(const struct barrier_request *r, void *caller)
+{
+    struct unlock_barrier *b = r->barrier;
+
+    if (!b->ops->settle_pages || !request_is_setlk(r->h) ||
+        !held_locks_end_page_guard(&b->held, r->h))
+        return 0;
+    pthread_mutex_unlock(&b->lock);
+    const int rc = b->ops->settle_pages(b->mount, caller, r->h);
+    pthread_mutex_lock(&b->lock);
+    return rc;
+}
+
 static int await_unlock(struct barrier_request *r, void *caller)
 {
     struct unlock_barrier *b = r->barrier;
@@ -102,7 +115,7 @@ static int await_unlock(struct barrier_request *r, void *caller)
     /* No other mount can have that database open (fs/lock/lock.c), and the release of the lasting lock owes all. */
     if (held_locks_is_sqlite_wal(&b->held, r->h))
         debt.scope = DEBT_ABANDONED;
-    const int rc = debts_settle(r, caller, &debt);
+    const int rc = settle_pages(r, caller) ?: debts_settle(r, caller, &debt);
     if (rc == 0 && !request_takes_lock(r->h)) {
         held_locks_remove(&b->held, r->h, r->began_ns);
         b->has_locks = held_locks_exist(&b->held);
@@ -257,6 +270,14 @@ int barrier_wait(struct barrier_request *r, void *caller)
         rc = await_removal_of_locked_file(r, caller) ?: await_removal_of_name(r, caller);
     pthread_mutex_unlock(&r->barrier->lock);
     return rc;
+}
+
+bool barrier_may_guard_pages(const struct barrier_request *r)
+{
+    pthread_mutex_lock(&r->barrier->lock);
+    const bool may = held_locks_may_guard_pages(&r->barrier->held, r->h);
+    pthread_mutex_unlock(&r->barrier->lock);
+    return may;
 }
 
 /* handle: that it has opened, or 0. */

@@ -9,6 +9,8 @@
  * - processes that /proc hides;
  * - processes that have had an early reply (interrupt.h), because their closes no longer wait.
  *
+ * The end of a write lock also owes what was changed through mappings of the locked file.
+ *
  * While the file's locks are delegated to this mount, the next holder is here too, and sees the buffers. So the debt
  * can wait until the delegation is returned (fs/lock/lock.h).
  *
@@ -45,6 +47,9 @@ struct barrier_ops {
     bool (*defer)(void *mount, uint64_t ino, const struct lock_debt *debt, bool is_large);
     struct lock_debt (*deferred)(void *mount, uint64_t ino);
     bool (*is_cancelled)(void *caller);
+    /* A SETLK ends a write lock, so the locked file's mapped pages are owed (kcache/dirty_pages.h). Pays or defers
+     * them. 0, or an error for the request. It may be NULL. */
+    int (*settle_pages)(void *mount, void *caller, const struct fuse_in_header *h);
 };
 
 struct unlock_barrier *barrier_create(const struct barrier_ops *ops,
@@ -80,6 +85,8 @@ void barrier_end(struct barrier_request *r, bool aborted);
  * do neither. -EINTR: it may be repeated. -EAGAIN, never for an F_UNLCK or RELEASE: the owner's ID still stands for the
  * locks of an ended process. A FLUSH then has nothing to unlock. */
 NODISCARD int barrier_wait(struct barrier_request *r, void *caller);
+/* Whether a lock that has just been granted may guard mapped pages of its file; before barrier_note_success. */
+bool barrier_may_guard_pages(const struct barrier_request *r);
 /* Once after a request has succeeded, before its reply: it may have taken a lock, or have made or removed a name. */
 void barrier_note_success(const struct barrier_request *r);
 /* Instead of that, if the reply names an inode; or if it opens one. */

@@ -75,10 +75,20 @@ static bool keep_only(unsigned low, unsigned high)
            syscall(SYS_close_range, 0U, low - 1, 0U) == 0;
 }
 
+bool inval_process_isolate(void)
+{
+    return device >= 0 && keep_only((unsigned)MIN(device, users), (unsigned)MAX(device, users));
+}
+
+void inval_process_launder(uint64_t ino)
+{
+    (void)!notify_inval_pages(device, ino, 0);
+}
+
 static void *notifier_main(void *arg)
 {
     struct message *m = arg;
-    bool alone = keep_only((unsigned)MIN(device, users), (unsigned)MAX(device, users));
+    bool alone = inval_process_isolate();
 
     if (alone && m->n) {
         send_ready(m);

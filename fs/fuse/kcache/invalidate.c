@@ -16,7 +16,7 @@
 #define INVALIDATIONS_MAX 100
 #define CANCEL_POLL_NS    UINT64_C(50000000)
 
-static void drop_if_stale(struct kcache *k, fs_ino ino, uint64_t timeout_ns)
+static void drop_if_stale(struct kcache *k, fs_ino ino, uint64_t timeout_ns, bool is_parked)
 {
     struct bucket *b = bucket_lock(k, ino);
     struct open_pages *o = entry_find_open(b, ino);
@@ -33,9 +33,9 @@ static void drop_if_stale(struct kcache *k, fs_ino ino, uint64_t timeout_ns)
     const struct page_drop drop = {
         .ino = ino, .size = grows ? now.size : 0, .timeout_ns = timeout_ns};
     eof_page_drop_begin(eof);
-    bool dropped =
-        ++k->page_invalidations <= INVALIDATIONS_MAX && inval_process_drop_pages(k->session, drop);
-    k->page_invalidations--;
+    bool dropped = (is_parked || ++k->page_invalidations <= INVALIDATIONS_MAX) &&
+                   inval_process_drop_pages(k->session, drop);
+    k->page_invalidations -= !is_parked;
     eof_page_drop_end(eof, dropped);
     if (!dropped)
         return;
@@ -54,7 +54,22 @@ static void drop_if_stale(struct kcache *k, fs_ino ino, uint64_t timeout_ns)
 
 void invalidate_stale_pages(struct kcache *k, fs_ino ino)
 {
-    drop_if_stale(k, ino, 0);
+    drop_if_stale(k, ino, 0, false);
+}
+
+bool invalidate_is_due(struct kcache *k, fs_ino ino)
+{
+    struct bucket *b = bucket_lock(k, ino);
+    const struct open_pages *o = entry_find_open(b, ino);
+    const bool is_due = o && pages_are_stale(o);
+
+    bucket_unlock(b);
+    return is_due;
+}
+
+void invalidate_for_lock(struct kcache *k, fs_ino ino)
+{
+    drop_if_stale(k, ino, 0, true);
 }
 
 /* The kernel would wait for the same pages when it applies the reply, so a LOOKUP holds its directory no longer
@@ -68,7 +83,7 @@ void invalidate_before_growth(struct kcache *k, const struct volume_attr *a)
 
     bucket_unlock(b);
     if (changed_elsewhere && eof_page_is_below(eof, a->size))
-        drop_if_stale(k, a->ino, EOF_PAGE_WAIT_NS);
+        drop_if_stale(k, a->ino, EOF_PAGE_WAIT_NS, false);
     else if (eof)
         eof_page_await_writes(eof, a->size);
 }

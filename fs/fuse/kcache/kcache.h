@@ -7,13 +7,14 @@
  * handlers ask it what a reply may let the kernel cache. README.md has the rules; each section below
  * is implemented by the file of its name.
  *
- * The mount of a guest has no struct kcache, and uses only the sections from node_ids.c on.
+ * The mount of a guest has no struct kcache, and uses only dirty_pages.h, eof_page.h and the sections from node_ids.c on.
  *
  * Any thread may call, unless a function says otherwise. Times are in nanoseconds of clock_mono_ns.
  */
 #pragma once
 
 #include "fs/change/change.h"
+#include "fs/fuse/kcache/dirty_pages.h"
 #include "fs/fuse/kcache/eof_page.h"
 #include "fs/volume.h"
 
@@ -105,6 +106,10 @@ void page_cache_close(struct page_handle *h);
 bool page_cache_must_bypass(const struct page_handle *h);
 /* Whether the open may have FOPEN_KEEP_CACHE. For a large file this may wait 0.2 s for the cluster. */
 bool page_cache_may_keep(struct page_handle *h);
+/* The open has O_RDWR, so it allows a writable mapping. */
+void page_cache_allow_mapping(struct page_handle *h);
+/* As dirty_pages_possible_fn asks. */
+bool page_cache_may_be_dirty(struct kcache *k, fs_ino ino);
 /* A FLUSH has arrived. */
 void page_cache_flush(struct page_handle *h);
 /* Call these before a READ into the page cache is executed, and before its reply. thread: the caller's, or 0
@@ -143,10 +148,13 @@ void mtime_mask_forbid(struct kcache *k, fs_ino ino);
 
 /* --- invalidate.c ------------------------------------------------------------------------------- */
 
-/* Drops the pages of an open file if they are stale, as far as the volume knows. Call it before a lock
- * is granted, because its owner then reads what other mounts have written. It waits for READs of the
- * file, so hold no lock. */
+/* Drops the pages of an open file if they are stale, as far as the volume knows. It waits for READs of the
+ * file, so hold no lock. It gives up if too many workers do so already. */
 void invalidate_stale_pages(struct kcache *k, fs_ino ino);
+/* The same before a lock is granted, because its owner then reads what other mounts have written. It never gives up,
+ * so park the request (fs/fuse/base/slots.h) if it is due. */
+bool invalidate_is_due(struct kcache *k, fs_ino ino);
+void invalidate_for_lock(struct kcache *k, fs_ino ino);
 /* The same before the GETATTR of a read(2) is answered with *a. False: *a was altered for this read,
  * and must not get a timeout. */
 NODISCARD bool invalidate_before_read(struct kcache *k, struct volume_attr *a);

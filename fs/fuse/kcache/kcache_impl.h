@@ -85,6 +85,7 @@ struct open_pages {
     struct eof_page *eof;
     struct mtime_mask mask;
     bool ever_cached;      /* false: the kernel has no page of the file */
+    bool ever_mappable;    /* false: no page of it can be dirty */
     bool has_version;      /* false only while the first open is in progress */
     uint64_t version;      /* the pages hold this data version or a newer one */
     uint64_t file_version; /* the newest that the volume has seen */
@@ -224,6 +225,11 @@ void revalidator_round(struct kcache *k);
 /* Like inval_process_drop_pages for other messages that may wait for requests: n bytes, each message
  * with its fuse_out_header. */
 bool inval_process_notify(struct fuse_session *session, const void *messages, size_t n);
+/* For a new thread that will wait in the kernel for this mount: leaves it only the descriptors that
+ * fs/fuse/restart/guard.h allows. False: it must not wait, because there is no helper. */
+NODISCARD bool inval_process_isolate(void);
+/* On such a thread: invalidates a file's pages, which writes the dirty ones back. */
+void inval_process_launder(uint64_t ino);
 
 /* --- node_ids.c --- */
 

@@ -70,6 +70,9 @@ void page_cache_inherit(struct kcache *k, fs_ino ino, bool readable, struct page
 {
     page_cache_open(k, ino, readable, ret);
     eof_page_assume(ret->eof, 0);
+    struct bucket *b = bucket_lock(k, ino);
+    ret->entry->open->ever_cached = true;
+    bucket_unlock(b);
     page_cache_track(k, &(struct change){.kind = CHANGE_ROLLED_BACK, .ino = ino});
 }
 
@@ -98,6 +101,24 @@ bool page_cache_must_bypass(const struct page_handle *h)
 
     bucket_unlock(b);
     return shrunk && volume_get_data(h->kcache->volume, h->entry->ino, &now) && now.written;
+}
+
+void page_cache_allow_mapping(struct page_handle *h)
+{
+    struct bucket *b = bucket_lock(h->kcache, h->entry->ino);
+
+    h->entry->open->ever_mappable = true;
+    bucket_unlock(b);
+}
+
+bool page_cache_may_be_dirty(struct kcache *k, fs_ino ino)
+{
+    struct bucket *b = bucket_lock(k, ino);
+    const struct open_pages *o = entry_find_open(b, ino);
+    const bool may = o && o->ever_mappable && o->ever_cached;
+
+    bucket_unlock(b);
+    return may;
 }
 
 /* --- FOPEN_KEEP_CACHE ------------------------------------------------------------------------- */
@@ -169,7 +190,7 @@ bool page_cache_may_keep(struct page_handle *h)
     h->drop_serial = valid ? e->pages.drop_serial : 0;
     bool keep = current && h->drop_serial == 0;
     if (keep) {
-        e->open->ever_cached = true;
+        e->open->ever_cached |= now.attr.size > 0;
         eof_page_assume(h->eof, now.attr.size);
     }
     bucket_unlock(b);

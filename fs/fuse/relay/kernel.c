@@ -98,11 +98,11 @@ uint16_t kernel_pages_max(size_t page_size)
     return (uint16_t)(GUEST_IO_MAX / page_size);
 }
 
-bool kernel_opens_to_read(const struct fuse_in_header *h)
+int kernel_access_mode(const struct fuse_in_header *h)
 {
     const struct fuse_open_in *in = (const void *)(h + 1); /* fuse_create_in begins so, too */
 
-    return (in->flags & O_ACCMODE) != O_WRONLY;
+    return (int)(in->flags & O_ACCMODE);
 }
 
 /* A read(2) past the page cache names its lock owner. */

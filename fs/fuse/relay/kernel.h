@@ -38,7 +38,7 @@ uint64_t kernel_opened_by(const struct fuse_in_header *h, struct bytes answer);
 uint64_t kernel_handle_opened(const struct fuse_in_header *h, struct bytes answer); /* or 0 */
 
 /* Of a request that opens a file. */
-bool kernel_opens_to_read(const struct fuse_in_header *h);
+int kernel_access_mode(const struct fuse_in_header *h);
 struct inode_size {
     uint64_t ino, size;
 };

@@ -2,6 +2,8 @@
 #include "fs/fuse/relay/open_files.h"
 
 #include "cluster/base/periodic.h"
+#include "fs/fuse/base/held_locks.h"
+#include "fs/fuse/base/slots.h"
 #include "fs/fuse/kcache/kcache.h"
 #include "fs/fuse/relay/kernel.h"
 #include "fs/guest/protocol.h"
@@ -11,6 +13,14 @@
 #define PERIOD_MS 300
 #define ORDERS    256
 
+/* A stamp also changes with this mount's own writes. But while the mount has a write lock on the whole file, no
+ * other one that uses such locks writes. So the next lock need not drop the pages for a stamp from that time. */
+struct whole_lock {
+    uint32_t kind; /* its lk_flags */
+    bool is_held, has_written;
+    uint64_t stamp; /* at its end; or 0 */
+};
+
 struct open_file {
     uint64_t ino;
     struct saved_count *opens;
@@ -19,6 +29,9 @@ struct open_file {
     bool readable;  /* the kernel may have pages of it */
     bool stamped;   /* .. and none of them is older than the stamp */
     uint64_t stamp; /* struct guest_stamp */
+    bool has_pages; /* a request has filled one */
+    bool mappable;  /* for writing: it has been open with O_RDWR */
+    struct whole_lock whole;
 };
 
 struct relay_files {
@@ -37,8 +50,10 @@ struct relay_files {
     bool sleeping;
 };
 
-void relay_files_opened(struct relay_files *f, uint64_t ino, bool to_read)
+void relay_files_opened(struct relay_files *f, uint64_t ino, int access_mode)
 {
+    const bool to_read = access_mode != O_WRONLY;
+
     pthread_mutex_lock(&f->lock);
     struct open_file *file = g_hash_table_lookup(f->open, &ino);
     if (!file) {
@@ -50,6 +65,7 @@ void relay_files_opened(struct relay_files *f, uint64_t ino, bool to_read)
         g_hash_table_add(f->open, file);
     }
     file->opens->count++;
+    file->mappable |= access_mode == O_RDWR;
     if (to_read && !file->readable) {
         file->readable = true;
         f->n_readable++;
@@ -65,6 +81,17 @@ bool relay_files_is_open(struct relay_files *f, uint64_t ino)
     bool open = g_hash_table_contains(f->open, &ino);
     pthread_mutex_unlock(&f->lock);
     return open;
+}
+
+bool relay_files_may_be_dirty(void *files, uint64_t ino)
+{
+    struct relay_files *f = files;
+
+    pthread_mutex_lock(&f->lock);
+    const struct open_file *file = g_hash_table_lookup(f->open, &ino);
+    const bool may = file && file->mappable && file->has_pages;
+    pthread_mutex_unlock(&f->lock);
+    return may;
 }
 
 /* The next open drops its pages. */
@@ -120,6 +147,18 @@ static void before_size_is_shown(struct relay_files *f, struct inode_size shown)
     record_size(f, shown.ino, shown.size, true);
 }
 
+static void note_request(struct relay_files *f, const struct fuse_in_header *h, bool fills_page)
+{
+    pthread_mutex_lock(&f->lock);
+    struct open_file *file = g_hash_table_lookup(f->open, &h->nodeid);
+    if (file) {
+        file->has_pages |= fills_page;
+        file->whole.has_written |= h->opcode == FUSE_WRITE;
+        file->whole.is_held &= h->opcode != FUSE_FLUSH && h->opcode != FUSE_RELEASE;
+    }
+    pthread_mutex_unlock(&f->lock);
+}
+
 void relay_files_io_begin(struct relay_files *f, struct relay_io *io,
                           const struct fuse_in_header *h)
 {
@@ -129,6 +168,9 @@ void relay_files_io_begin(struct relay_files *f, struct relay_io *io,
     if (h->opcode == FUSE_WRITE)
         record_size(f, h->nodeid, write->offset + write->size, false);
     io->writes = h->opcode == FUSE_WRITE && (write->write_flags & FUSE_WRITE_LOCKOWNER);
+    const bool fills_page = kernel_fills_cache(h) || (h->opcode == FUSE_WRITE && !io->writes);
+    if (fills_page || io->writes || h->opcode == FUSE_FLUSH || h->opcode == FUSE_RELEASE)
+        note_request(f, h, fills_page);
     io->eof = io->writes || kernel_fills_cache(h) ? ref_eof_page(f, h->nodeid, NULL) : NULL;
     if (io->eof && io->writes)
         eof_page_write_begin(io->eof, &io->range, write->offset, write->size);
@@ -159,8 +201,9 @@ struct read_order *relay_files_read_begin(struct relay_files *f, uint64_t ino)
     return order;
 }
 
-bool relay_files_is_behind_end(struct relay_files *f, uint64_t ino, uint64_t offset,
-                               struct client_cancel *cancel)
+/* Zeroed if the node does not say. */
+static struct guest_stamp ask_for_stamp(struct relay_files *f, uint64_t ino,
+                                        struct client_cancel *cancel)
 {
     struct enc out CLEANUP(enc_finish) = {0};
     struct guest_stamp now = {0};
@@ -168,7 +211,94 @@ bool relay_files_is_behind_end(struct relay_files *f, uint64_t ino, uint64_t off
     if (relay_nodes_query(f->nodes, GUEST_STAMPS, bytes_of(&ino, sizeof(ino)), cancel, &out) == 0 &&
         out.n == sizeof(now))
         memcpy(&now, out.p, sizeof(now));
+    return now;
+}
+
+bool relay_files_is_behind_end(struct relay_files *f, uint64_t ino, uint64_t offset,
+                               struct client_cancel *cancel)
+{
+    const struct guest_stamp now = ask_for_stamp(f, ino, cancel);
+
     return now.stamp && now.size < offset;
+}
+
+/* --- stale pages --- */
+
+static bool drop_pages(struct relay_files *f, uint64_t ino, uint64_t size)
+{
+    slot_park(true);
+    const bool dropped =
+        inval_process_drop_pages(f->session, (struct page_drop){.ino = ino, .size = size});
+    slot_park(false);
+    return dropped;
+}
+
+/* The first time they may be: they were read before any stamp was taken. */
+static bool may_be_older(struct relay_files *f, uint64_t ino, uint64_t stamp)
+{
+    pthread_mutex_lock(&f->lock);
+    const struct open_file *file = g_hash_table_lookup(f->open, &ino);
+    const bool may = file && (!file->stamped || file->stamp != stamp);
+    pthread_mutex_unlock(&f->lock);
+    return may;
+}
+
+/* The stamp counts only afterwards, or a lock could be granted during another thread's drop. */
+static void drop_if_older(struct relay_files *f, uint64_t ino, struct guest_stamp now)
+{
+    const uint64_t stamp = now.stamp ^ marks_size(f->marks, ino);
+
+    if (!may_be_older(f, ino, stamp))
+        return;
+    const bool dropped = drop_pages(f, ino, now.size);
+    pthread_mutex_lock(&f->lock);
+    struct open_file *file = g_hash_table_lookup(f->open, &ino);
+    if (file && dropped) {
+        file->stamped = true;
+        file->stamp = stamp;
+    }
+    pthread_mutex_unlock(&f->lock);
+}
+
+/* --- locks --- */
+
+void relay_files_locked(struct relay_files *f, const struct fuse_in_header *h,
+                        struct client_cancel *cancel)
+{
+    const struct fuse_lk_in *in = request_lock(h);
+
+    pthread_mutex_lock(&f->lock);
+    struct open_file *file = g_hash_table_lookup(f->open, &h->nodeid);
+    const bool has_pages = file && file->has_pages;
+    const uint64_t own = file && file->whole.kind == in->lk_flags ? file->whole.stamp : 0;
+    if (file && in->lk.type == F_WRLCK && in->lk.start == 0 && in->lk.end >= INT64_MAX)
+        file->whole = (struct whole_lock){.kind = in->lk_flags, .is_held = true, .stamp = own};
+    pthread_mutex_unlock(&f->lock);
+    if (!has_pages)
+        return;
+    const struct guest_stamp now = ask_for_stamp(f, h->nodeid, cancel);
+    if (!now.stamp)
+        (void)drop_pages(f, h->nodeid, 0);
+    else if (now.stamp != own)
+        drop_if_older(f, h->nodeid, now);
+}
+
+void relay_files_unlocking(struct relay_files *f, const struct fuse_in_header *h,
+                           struct client_cancel *cancel)
+{
+    pthread_mutex_lock(&f->lock);
+    struct open_file *file = g_hash_table_lookup(f->open, &h->nodeid);
+    const bool asks = file && file->has_pages && file->whole.is_held && file->whole.has_written;
+    if (file)
+        file->whole.is_held = false;
+    pthread_mutex_unlock(&f->lock);
+    if (!asks)
+        return;
+    const uint64_t stamp = ask_for_stamp(f, h->nodeid, cancel).stamp;
+    pthread_mutex_lock(&f->lock);
+    if ((file = g_hash_table_lookup(f->open, &h->nodeid)))
+        file->whole.stamp = stamp;
+    pthread_mutex_unlock(&f->lock);
 }
 
 /* --- the thread --- */
@@ -189,20 +319,6 @@ static GArray *list_readable(struct relay_files *f)
     return inos;
 }
 
-/* Whether the pages may be older. The first time they may: they were read before any stamp was taken. */
-static bool take_stamp(struct relay_files *f, uint64_t ino, uint64_t stamp)
-{
-    pthread_mutex_lock(&f->lock);
-    struct open_file *file = g_hash_table_lookup(f->open, &ino);
-    bool differs = file && (!file->stamped || file->stamp != stamp);
-    if (differs) {
-        file->stamped = true;
-        file->stamp = stamp;
-    }
-    pthread_mutex_unlock(&f->lock);
-    return differs;
-}
-
 static void refresh(struct relay_files *f, const uint64_t *inos, size_t n)
 {
     struct enc stamps CLEANUP(enc_finish) = {0};
@@ -214,9 +330,7 @@ static void refresh(struct relay_files *f, const uint64_t *inos, size_t n)
         return;
     for (size_t i = 0; i < n; i++) {
         memcpy(&now, stamps.p + i * sizeof(now), sizeof(now));
-        if (take_stamp(f, inos[i], now.stamp ^ marks_size(f->marks, inos[i])))
-            (void)inval_process_drop_pages(f->session,
-                                           (struct page_drop){.ino = inos[i], .size = now.size});
+        drop_if_older(f, inos[i], now);
     }
 }
 
@@ -256,7 +370,9 @@ static void restore(struct relay_files *f)
         const struct open_file file = {.ino = opens->ino,
                                        .opens = opens,
                                        .eof = eof_page_create(opens->ino),
-                                       .readable = true};
+                                       .readable = true,
+                                       .has_pages = true,
+                                       .mappable = true};
         eof_page_assume(file.eof, 0);
         g_hash_table_add(f->open, g_memdup2(&file, sizeof(file)));
     }

@@ -4,7 +4,7 @@
  *
  * sendfile(2), splice(2) and mappings use the page cache without revalidating it, and a guest gets no change
  * notifications. So while a file is open for reading, a thread polls the node three times a second, and drops
- * the file's pages when it has changed, or when its mark begins or ends.
+ * the file's pages when it has changed, or when its mark begins or ends. A lock asks at once.
  *
  * Any thread.
  * Errors are the codes of err.h.
@@ -27,9 +27,18 @@ NODISCARD int relay_files_create(struct relay_nodes *nodes, struct fuse_session 
 void relay_files_destroy(struct relay_files *f);
 
 /* Before the kernel gets an answer that opens this file; at RELEASE. */
-void relay_files_opened(struct relay_files *f, uint64_t ino, bool to_read);
+void relay_files_opened(struct relay_files *f, uint64_t ino, int access_mode);
 void relay_files_closed(struct relay_files *f, uint64_t ino);
 bool relay_files_is_open(struct relay_files *f, uint64_t ino);
+dirty_pages_possible_fn relay_files_may_be_dirty;
+
+/* Before the kernel learns that the lock request h is granted: drops the file's pages if it has changed. It may wait
+ * for the node and for other workers. A file without pages in the kernel costs nothing. */
+void relay_files_locked(struct relay_files *f, const struct fuse_in_header *h,
+                        struct client_cancel *cancel);
+/* Before the request h ends a write lock, when the file's pages are written back. It may ask the node. */
+void relay_files_unlocking(struct relay_files *f, const struct fuse_in_header *h,
+                           struct client_cancel *cancel);
 
 /* A request in progress; the fields are private. */
 struct relay_io {

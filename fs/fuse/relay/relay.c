@@ -104,9 +104,20 @@ static int add_worker(struct relay *r)
 static bool replace_reader(struct relay *r)
 {
     if (!r->resting)
-        return r->threads.length < r->threads_max && add_worker(r) == 0;
+        return r->threads.length < r->threads_max + r->parked && add_worker(r) == 0;
     pthread_cond_signal(&r->wanted);
     return true;
+}
+
+static void on_park(void *relay, bool on)
+{
+    struct relay *r = relay;
+
+    pthread_mutex_lock(&r->lock);
+    r->parked = on ? r->parked + 1 : r->parked - 1;
+    if (on && r->readers == 0)
+        (void)replace_reader(r);
+    pthread_mutex_unlock(&r->lock);
 }
 
 /* Each has a descriptor, and connections need some, too. */
@@ -314,6 +325,8 @@ static int start_threads(struct relay *r, struct evictor *evictor)
     int err = relay_files_create(r->nodes, r->session, relay_unsynced_marks(r->unsynced), r->saved,
                                  &r->files);
 
+    slots_on_park(r->slots, on_park, r);
+    dirty_pages_attach(r->session, relay_files_may_be_dirty, r->files);
     if (err == 0)
         err = relay_nodes_watch(r->nodes, evictor_add, evictor);
     if (err == 0)
@@ -337,6 +350,7 @@ int relay_run(struct relay *r, struct node_ids *ids, struct evictor *evictor)
     while (err == 0 && !fuse_session_exited(r->session) && ppoll(&p, 1, NULL, &r->usual) <= 0)
         ;
     end_threads(r);
+    dirty_pages_detach();
     barrier_stop(r->barrier);
     client_cancel_fire(&r->poll_cancel);
     periodic_stop(&r->poller);

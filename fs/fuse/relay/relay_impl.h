@@ -41,7 +41,7 @@ struct relay {
     pthread_cond_t wanted;  /* a reader is; or all shall end */
     pthread_cond_t changed; /* for the watch, and for the end */
     GQueue threads;         /* struct worker */
-    unsigned readers, resting;
+    unsigned readers, resting, parked;
     unsigned waiters; /* threads that wait for a file lock */
     struct heap_trim trim;
     bool ending;

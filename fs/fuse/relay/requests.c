@@ -48,7 +48,7 @@ static bool pass_answer(struct relay *r, struct fuse_in_header *h, const struct 
         return false;
     const uint64_t opened = kernel_opened_by(h, answer);
     if (opened)
-        relay_files_opened(r->files, opened, kernel_opens_to_read(h));
+        relay_files_opened(r->files, opened, kernel_access_mode(h));
     struct rename_attempt *attempt = kernel_error_of(answer) ? NULL : slot_rename_attempt();
     if (answer.n <= sizeof(copy) && (!attempt || rename_attempt_note(attempt))) {
         answer.p = memcpy(&copy, answer.p, answer.n);
@@ -86,13 +86,18 @@ static void pass_on(struct worker *w)
     struct relay_io io;
     const struct fuse_read_in *read = (const void *)(w->h + 1);
     const struct relay_original was = relay_names_request(r->names, w->h);
+    struct dirty_pages_request pages;
 
+    if (!dirty_pages_begin(&pages, w->h))
+        return;
     if (w->h->opcode == FUSE_RELEASE && !slot_is_repeated()) /* too high a count does no harm */
         relay_files_closed(r->files, w->h->nodeid);
     struct read_order *order =
         kernel_fills_cache(w->h) ? relay_files_read_begin(r->files, w->h->nodeid) : NULL;
     relay_files_io_begin(r->files, &io, w->h);
     kernel_encode(w->h);
+    if (w->h->opcode == FUSE_WRITE && dirty_pages_may_buffer(w->h->nodeid))
+        ((struct fuse_write_in *)(void *)(w->h + 1))->write_flags |= GUEST_WRITE_MAY_BUFFER;
     w->ask.attempt = slot_rename_attempt();
     int err = relay_barrier_ask(w, &reply, &answer);
     relay_files_io_end(r->files, &io, w->h, err < 0 ? BYTES_NONE : answer);
@@ -109,6 +114,7 @@ static void pass_on(struct worker *w)
         kernel_refuse(r->device, w->h->unique, EIO);
     if (order)
         read_order_end(order, err == 0 && answer.n < sizeof(struct fuse_out_header) + read->size);
+    dirty_pages_end(&pages);
     buf_unref(reply);
 }
 

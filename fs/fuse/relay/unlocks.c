@@ -3,6 +3,7 @@
  * unlocks.c - applies base/unlock_barrier.h to a guest. Only the mount knows the processes, so it flushes their files
  * with requests of its own before it sends the unlock.
  */
+#include "fs/fuse/base/held_locks.h"
 #include "fs/fuse/relay/kernel.h"
 #include "fs/fuse/relay/relay_impl.h"
 #include "fs/fuse/relay/unsynced_impl.h"
@@ -78,10 +79,22 @@ static bool is_cancelled(void *worker)
     return relay_is_cancelled(&((struct worker *)worker)->cancel);
 }
 
+static int settle_pages(void *relay, void *worker, const struct fuse_in_header *h)
+{
+    struct worker *w = worker;
+    const int r =
+        dirty_pages_owe(h->nodeid, h->pid) ? dirty_pages_write_back(h->nodeid, is_cancelled, w) : 0;
+
+    relay_files_unlocking(((struct relay *)relay)->files, h, &w->cancel);
+    return r;
+}
+
 struct unlock_barrier *relay_barrier_create(struct relay *r)
 {
-    static const struct barrier_ops ops = {
-        .unstored = unstored, .store = store, .is_cancelled = is_cancelled};
+    static const struct barrier_ops ops = {.unstored = unstored,
+                                           .store = store,
+                                           .is_cancelled = is_cancelled,
+                                           .settle_pages = settle_pages};
     struct unlock_barrier *b = barrier_create(&ops, r);
     g_autoptr(GList) handles = g_hash_table_get_keys(r->unsynced->handles);
 
@@ -139,6 +152,8 @@ static void note_success(struct worker *w, const struct barrier_request *request
     const uint32_t opcode = w->h->opcode;
     const uint64_t handle = kernel_handle_opened(w->h, answer);
 
+    if (request_takes_lock(w->h) && barrier_may_guard_pages(request))
+        relay_files_locked(w->relay->files, w->h, &w->cancel);
     if (opcode == GUEST_RELINK)
         w->h->opcode = FUSE_LINK;
     if (handle)

@@ -35,6 +35,15 @@ void fuse_session_process_buf(struct fuse_session *s UNUSED, const struct fuse_b
         assert_int_equal(write(device, &m, sizeof(m)), sizeof(m));
 }
 
+bool dirty_pages_begin(struct dirty_pages_request *r UNUSED, const struct fuse_in_header *h UNUSED)
+{
+    return true;
+}
+
+void dirty_pages_end(struct dirty_pages_request *r UNUSED)
+{
+}
+
 int fuse_reply_attr(fuse_req_t req UNUSED, const struct stat *st UNUSED, double seconds UNUSED)
 {
     attr_replies++;

@@ -191,6 +191,21 @@ TEST_WITH(a_pause_waits_for_a_close_which_may_submit_a_job, set_up, tear_down)
     assert_false(pauses_during(FUSE_FLUSH));
 }
 
+TEST_WITH(a_pause_does_not_wait_for_a_request_that_needs_further_ones, set_up, tear_down)
+{
+    struct slot *slot = NULL;
+    start();
+    request(FUSE_FLUSH, 100);
+    T_OK(slots_read(slots, &slot));
+    assert_non_null(slot_start(slot));
+    slot_park(true);
+    assert_true(slots_pause(slots, clock_deadline(20000)));
+    slots_resume(slots);
+    slot_park(false);
+    assert_false(slots_pause(slots, clock_deadline(200)));
+    slot_end(slot);
+}
+
 TEST_WITH(an_unknown_request_gets_enosys_and_reaches_no_handler, set_up, tear_down)
 {
     const uint32_t copy_file_range_64 = 53;

@@ -17,7 +17,7 @@ static int pay(void *ctx UNUSED, fs_ino locked UNUSED, const struct lock_debt *d
     return 0;
 }
 
-static bool is_paid(void *ctx UNUSED, const struct lock_debt *debt UNUSED)
+static bool is_paid(void *ctx UNUSED, fs_ino locked UNUSED, const struct lock_debt *debt UNUSED)
 {
     return !inode_has_buffers(w.a.v, w.ino);
 }
@@ -42,7 +42,7 @@ static void begin(void)
     w.ino = saved(&w.a, "old");
     w.f = open_file(w.a.v, w.ino, O_RDWR);
     guard = create_file(w.a.v, "lock", O_RDWR);
-    locks_set_debtor(w.a.v, (struct lock_debtor){pay, is_paid, NULL});
+    locks_set_debtor(w.a.v, (struct lock_debtor){.pay = pay, .is_paid = is_paid});
     T_OK(lock(&w.a, F_RDLCK));
     put(w.f, "new", 0);
 }
@@ -90,7 +90,7 @@ TEST(an_idle_delegation_pays_by_itself)
 {
     begin_with_debt();
     may_pay = true;
-    T_EVENTUALLY(is_paid(NULL, NULL));
+    T_EVENTUALLY(is_paid(NULL, 0, NULL));
     end();
 }
 

@@ -10,7 +10,7 @@
 #include <unistd.h>
 #include "cluster/base/codec.h"
 #include "cluster/base/net.h"
-#include "fs/fuse/kcache/kcache.h"
+#include "fs/fuse/kcache/kcache_impl.h"
 #include "fs/fuse/relay/relay.h"
 #include "fs/fuse/relay/kernel.h"
 #include "fs/fuse/relay/privilege.h"
@@ -249,6 +249,15 @@ int fuse_session_exited(struct fuse_session *s UNUSED)
 bool inval_process_drop_pages(struct fuse_session *session UNUSED, struct page_drop drop UNUSED)
 {
     return true;
+}
+
+bool inval_process_isolate(void)
+{
+    return false;
+}
+
+void inval_process_launder(uint64_t ino UNUSED)
+{
 }
 
 void inval_process_take_over(void)
