@@ -8,12 +8,12 @@
 
 struct client;
 
-/* Whether the lease of the shard's group is valid now. If so, the listener has been told all that was recalled before
- * that lease. It may end at any moment. */
+/* Whether the lease of the shard's group is valid now. A hint for optional work: it may end at any moment. */
 bool client_has_lease(struct client *c, uint16_t shard);
-/* client_keep_lease, and waits until client_has_lease or clock_mono_ns reaches until_ns. A client without a listener
- * does not wait. */
-bool client_await_lease(struct client *c, uint16_t shard, uint64_t until_ns);
+/* client_keep_lease, and whether the group's leader is renewing the lease, so that it waits for recalls unless the link
+ * has just failed. Unlike the lease, that has no gaps on a slow link. The listener has been told what was recalled before
+ * the last renewal. A client with a listener waits for contact until clock_mono_ns reaches until_ns. */
+bool client_await_contact(struct client *c, uint16_t shard, uint64_t until_ns);
 
 /* Zeroed: none. */
 struct late_recall {

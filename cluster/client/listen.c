@@ -28,6 +28,8 @@
 #define LEAVE_MS   100
 #define LATE_MS    (CALLBACK_LEASE_MS * 3 / 2) /* by then no leader waits for a recall any more */
 
+#define CONTACT_MAX_NS (3 * LISTEN_LEASE_NS)
+
 struct delay {
     uint64_t serial; /* of its struct late_recall */
     uint64_t number; /* of the recall */
@@ -47,8 +49,9 @@ struct listen_thread {
     bool in_vain;        /* the last LISTEN found no leader */
 
     pthread_mutex_t lock;
-    pthread_cond_t changed;              /* a lease has come, or a delay has ended */
+    pthread_cond_t changed;              /* there is contact, or a delay has ended */
     uint64_t lease_term, lease_until_ns; /* lock; as the listener was told */
+    uint64_t contact_until_ns;           /* lock; by clock_boot_ns */
     GArray *delays;                      /* lock; struct delay, the oldest first */
     uint64_t serials;                    /* lock */
 };
@@ -144,11 +147,28 @@ static void set_lease(struct listen_thread *lt, uint64_t term, uint64_t until_ns
     pthread_mutex_unlock(&lt->lock);
 }
 
+static void set_contact(struct listen_thread *lt, uint64_t until_ns)
+{
+    pthread_mutex_lock(&lt->lock);
+    lt->contact_until_ns = until_ns;
+    pthread_cond_broadcast(&lt->changed);
+    pthread_mutex_unlock(&lt->lock);
+}
+
+/* After an answer with a lease. The next one should take about as long. */
+static void renew_contact(struct listen_thread *lt, uint64_t sent_ns)
+{
+    const uint64_t now_ns = clock_boot_ns();
+
+    set_contact(lt, now_ns + CLAMP(2 * (now_ns - sent_ns), LISTEN_LEASE_NS, CONTACT_MAX_NS));
+}
+
 static void forget(struct listen_thread *lt)
 {
     const struct client_listener *l = lt->client->options.listener;
 
     set_lease(lt, 0, 0);
+    set_contact(lt, 0);
     __atomic_store_n(&lt->promised, 0, __ATOMIC_RELAXED);
     if (lt->term)
         l->forget(l->ctx, lt->group->gid);
@@ -187,7 +207,8 @@ static int take_news(struct listen_thread *lt, struct client_call *call, enum li
         l->lease(l->ctx, (struct promise){m.gid, m.term}, sent_ns + LISTEN_LEASE_NS);
     }
     __atomic_store_n(&lt->promised, lt->session, __ATOMIC_RELAXED);
-    pthread_cond_broadcast(&lt->changed);
+    if (want == LISTEN_LEASE)
+        renew_contact(lt, sent_ns);
     return 0;
 }
 
@@ -265,6 +286,8 @@ static int listen_or_rest(struct listen_thread *lt)
 {
     bool idle = is_idle(lt);
 
+    if (idle)
+        set_contact(lt, 0);
     if (idle && !lt->term)
         return cancel_sleep(&lt->cancel, TOLD_MS, 0);
     if (!idle)
@@ -329,12 +352,6 @@ uint64_t listen_session(const struct client_group *g)
     return lt ? __atomic_load_n(&lt->promised, __ATOMIC_RELAXED) : 0;
 }
 
-/* With the lock held. 0: it has no lease. */
-static uint64_t leased_term(const struct listen_thread *lt)
-{
-    return clock_boot_ns() < lt->lease_until_ns ? lt->lease_term : 0;
-}
-
 uint64_t listen_lease(const struct client_group *g)
 {
     struct listen_thread *lt = __atomic_load_n(&g->listen_thread, __ATOMIC_ACQUIRE);
@@ -342,7 +359,7 @@ uint64_t listen_lease(const struct client_group *g)
     if (!lt)
         return 0;
     pthread_mutex_lock(&lt->lock);
-    uint64_t term = leased_term(lt);
+    uint64_t term = clock_boot_ns() < lt->lease_until_ns ? lt->lease_term : 0;
     pthread_mutex_unlock(&lt->lock);
     return term;
 }
@@ -374,7 +391,7 @@ bool client_has_lease(struct client *c, uint16_t shard)
     return listen_lease(&c->groups[client_group(c, shard)]) != 0;
 }
 
-bool client_await_lease(struct client *c, uint16_t shard, uint64_t until_ns)
+bool client_await_contact(struct client *c, uint16_t shard, uint64_t until_ns)
 {
     struct client_group *g = &c->groups[client_group(c, shard)];
 
@@ -383,11 +400,11 @@ bool client_await_lease(struct client *c, uint16_t shard, uint64_t until_ns)
     if (!lt)
         return false;
     pthread_mutex_lock(&lt->lock);
-    while (!leased_term(lt) && cond_wait_until(&lt->changed, &lt->lock, until_ns))
-        ;
-    const bool has_lease = leased_term(lt) != 0;
+    bool has_contact, may_wait = until_ns != 0;
+    while (!(has_contact = clock_boot_ns() < lt->contact_until_ns) && may_wait)
+        may_wait = cond_wait_until(&lt->changed, &lt->lock, until_ns);
     pthread_mutex_unlock(&lt->lock);
-    return has_lease;
+    return has_contact;
 }
 
 void listen_finish(struct client *c)

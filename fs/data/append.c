@@ -43,6 +43,7 @@ static int append_once(struct vnode *vn, struct inode *n, const struct buffer *b
     uint64_t appends = txn_only_appends(&t, n);
     block_count_write(&y, &t, n->ino);
     txn_touch(&t, key);
+    const struct append_ask ask = append_order_ask(vn);
     int rc = volume_run(v, &t);
     vn->append_undone = rc == -EIO && t.undone;
     if (rc)
@@ -58,7 +59,7 @@ static int append_once(struct vnode *vn, struct inode *n, const struct buffer *b
     n->mtime = n->ctime = t.reply.time;
     vnode_learn(vn, n);
     note_appended(vn, n);
-    append_order_note_reply(vn, &t);
+    append_order_note_reply(vn, ask, &t);
     return 0;
 }
 

@@ -5,8 +5,8 @@
  * Appends are buffered only while the leader has promised to recall the inode before another mount changes it. That
  * recall stays late until they are stored. The other mount's append then loses its compare, and lands behind them.
  *
- * The promise is learned from a valid cache entry, but kept in the vnode. It outlasts the entry, which is invalid during
- * each flush and may be evicted. It also outlasts a gap between two leases, because recalls come before the next lease.
+ * The promise is kept in the vnode, because the cache entry is invalid during each flush, and may be evicted. It counts
+ * while the mount is in contact with the leader. On a slow link the mount's own lease has gaps, but the leader's has none.
  *
  * The flushers work on one file at a time, and another mount waits for one lease only. So recalled files have threads of
  * their own, which exist only while there is work.
@@ -32,20 +32,15 @@ static uint16_t shard_of(const struct vnode *vn)
 
 /* --- the promise ------------------------------------------------------------------------------ */
 
-/* With vnode.lock held. A recall invalidates the entry before it takes that lock, so none is missed. */
-static void take_promise(struct vnode *vn)
-{
-    struct inode n;
-    vn->order.is_promised |=
-        cache_inode(vn->v->cache, clock_boot_ns(), vn->ino, NULL, &n) == CACHED_VALID &&
-        n.data_version == vn->appended;
-}
-
-/* With vnode.lock held. A write delegation makes entries valid without a promise, so with write-back only a reply counts. */
+/* With vnode.lock held. A recall invalidates the entry before it takes that lock, so none is missed. A write delegation
+ * makes entries valid without a promise, so with write-back only a reply counts. */
 static bool has_promise(struct vnode *vn)
 {
+    struct inode n;
     if (!vn->order.is_promised && !volume_has_log(vn->v))
-        take_promise(vn);
+        vn->order.is_promised =
+            cache_inode(vn->v->cache, clock_boot_ns(), vn->ino, NULL, &n) == CACHED_VALID &&
+            n.data_version == vn->appended;
     return vn->order.is_promised;
 }
 
@@ -53,35 +48,38 @@ bool append_order_is_kept(struct vnode *vn)
 {
     if (clock_mono_ns() < vn->order.yields_until_ns || !has_promise(vn))
         return false;
-    client_keep_lease(vn->v->client, shard_of(vn));
-    return client_has_lease(vn->v->client, shard_of(vn));
+    return client_await_contact(vn->v->client, shard_of(vn), 0);
 }
 
-void append_order_note_reply(struct vnode *vn, const struct txn *t)
+struct append_ask append_order_ask(struct vnode *vn)
+{
+    return (struct append_ask){cache_ask_inode(vn->v->cache, vn->ino), vn->order.recalls};
+}
+
+void append_order_note_reply(struct vnode *vn, struct append_ask ask, const struct txn *t)
 {
     const bool is_logged = volume_has_logged(vn->v, vn->ino);
     pthread_mutex_lock(&vn->lock);
     vn->order.logged = is_logged ? vn->order.logged + 1 : 0;
-    if (t->promise.term)
-        take_promise(vn);
+    vn->order.is_promised |= ask.recalls == vn->order.recalls &&
+                             cache_lease_holds(vn->v->cache, ask.since, t->promise, 0);
     pthread_mutex_unlock(&vn->lock);
 }
 
-/* The reply to an append carries none if the block lies in another group. The caller has the flush slot, so no write of
- * this mount keeps the entry invalid. */
+/* The reply to an append carries none if the block lies in another group. The caller has the flush slot, so that this
+ * mount's change is not taken for another's. */
 static void ask_for_promise(struct vnode *vn)
 {
     struct txn t CLEANUP(txn_finish) = {.keep = true};
-    const struct cache_ask ask = cache_ask_inode(vn->v->cache, vn->ino);
+    const struct append_ask ask = append_order_ask(vn);
     struct inode n;
     txn_get(&t, KEY(key_inode(vn->ino)));
     if (volume_has_log(vn->v)) /* no delegation answers that, so the leader is asked */
         txn_get(&t, KEY(key_orphan(vn->ino)));
     if (volume_run_reads(vn->v, &t) || inode_decode(vn->ino, t.reply.reads[0].value, &n))
         return;
-    cache_put_inode(vn->v->cache, ask, t.promise, clock_boot_ns(), &n);
     vnode_learn(vn, &n);
-    append_order_note_reply(vn, &t);
+    append_order_note_reply(vn, ask, &t);
 }
 
 static bool is_promised(struct vnode *vn)
@@ -110,13 +108,12 @@ static bool pause_seeking(struct vnode *vn, unsigned ms)
     return false;
 }
 
-/* An idle mount has given its lease up, and on a slow link there are gaps between leases. The next one takes no longer
- * than an append, and costs no request. */
+/* An idle mount has given its lease up. The next one takes no longer than an append, and costs no request. */
 bool append_order_seek(struct vnode *vn)
 {
     if (!may_seek(vn))
         return false;
-    if (!client_await_lease(vn->v->client, shard_of(vn), clock_deadline(CALLBACK_LEASE_MS)))
+    if (!client_await_contact(vn->v->client, shard_of(vn), clock_deadline(CALLBACK_LEASE_MS)))
         return pause_seeking(vn, UNLEASED_MS);
     if (!is_promised(vn) && vnode_claim(vn) == 0) {
         if (!is_promised(vn))
@@ -199,6 +196,7 @@ static void end_promise(struct vnode *vn, bool is_named)
     struct append_order *o = &vn->order;
     struct inode n;
     pthread_mutex_lock(&vn->lock);
+    o->recalls++;
     if (o->is_promised && (is_named || cache_inode(vn->v->cache, clock_boot_ns(), vn->ino, NULL,
                                                    &n) != CACHED_VALID)) {
         o->is_promised = false;

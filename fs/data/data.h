@@ -23,12 +23,12 @@
 
 /* Why appends may be buffered (append_order.c). With vnode.lock; times are those of clock_mono_ns. */
 struct append_order {
-    bool is_promised; /* the inode is recalled before another mount changes it */
-    unsigned logged;  /* how many appends in a row have gone to the write-back log */
-    uint64_t
-        awaited_until_ns; /* other mounts may wait for what was buffered under the last promise */
-    uint64_t yields_until_ns; /* nothing is buffered, so that their next try succeeds */
-    uint64_t seeks_from_ns;   /* no promise is sought earlier */
+    bool is_promised;          /* the inode is recalled before another mount changes it */
+    _Atomic unsigned recalls;  /* that may have been of it */
+    unsigned logged;           /* appends in a row that went to the write-back log */
+    uint64_t awaited_until_ns; /* other mounts may wait for the buffered ones */
+    uint64_t yields_until_ns;  /* none is buffered, so that their next try succeeds */
+    uint64_t seeks_from_ns;    /* no promise is sought earlier */
 };
 
 /* An inode in use here: open, dirty, locked, or just being worked on. Only this layer changes its

@@ -200,8 +200,13 @@ NODISCARD int append_claimed(struct vnode *vn, const struct buffer *b);
 bool append_order_is_kept(struct vnode *vn);
 /* Tries to make that true, which may take a request and the flush slot. False: it has not succeeded. */
 bool append_order_seek(struct vnode *vn);
-/* t has read or written the inode, and has succeeded. */
-void append_order_note_reply(struct vnode *vn, const struct txn *t);
+/* Around a transaction that reads or writes the inode, to keep its promise. The second follows success and vnode_learn. */
+struct append_ask {
+    struct cache_ask since;
+    unsigned recalls;
+};
+struct append_ask append_order_ask(struct vnode *vn);
+void append_order_note_reply(struct vnode *vn, struct append_ask ask, const struct txn *t);
 void append_order_on_recall(struct volume *v,
                             fs_ino ino); /* for a CHANGE_INODE that is not local */
 

@@ -240,12 +240,13 @@ void callbacks_listen(struct callbacks *c, const struct callbacks_listen *m, voi
         l = add(c, m->client);
     if (l->parked)
         answer(c, l);
+    const bool has_lease = c->now < l->until && l->request.want == CALLBACKS_LEASE;
     l->parked = listen;
     l->request = *m;
     l->answer_at = UINT64_MAX;
     if (m->want == CALLBACKS_LEASE) {
         /* Without a lease the mount cannot use its cache: it gets one now. */
-        l->answer_at = c->now < l->until ? c->now + TICKS(CALLBACK_PARK_MS) : c->now;
+        l->answer_at = has_lease ? c->now + TICKS(CALLBACK_PARK_MS) : c->now;
         l->until = MAX(l->until, m->came + CALLBACK_LEASE_TICKS);
     }
     c->marked = true;

@@ -289,11 +289,18 @@ TEST_WITH(a_client_that_asks_for_nothing_gives_the_lease_up_until_it_asks_again,
     T_EVENTUALLY(parked(0) && fake_listen(x.fake, 0).want == LISTEN_LEASE);
 }
 
-TEST_WITH(an_idle_client_can_wait_for_its_next_lease, set_up, end)
+static bool has_contact(void)
 {
-    assert_true(client_await_lease(x.client, 3, clock_deadline(60000)));
-    T_EVENTUALLY(parked(0) && !client_has_lease(x.client, 3));
-    assert_false(client_await_lease(x.client, 3, clock_deadline(1)));
+    return client_await_contact(x.client, 3, 0);
+}
+
+/* The leader answers as late as over a slow link: when the lease that it grants has expired. */
+TEST_WITH(contact_outlasts_the_lease_but_not_a_long_silence, set_up, end)
+{
+    T_EVENTUALLY(client_await_contact(x.client, 3, clock_deadline(1000)));
+    T_EVENTUALLY(parked(0) && !has_contact());
+    T_EVENTUALLY(parked(0) && !has_contact() ? (fake_renew(x.fake, 0), false)
+                                             : has_contact() && !client_has_lease(x.client, 3));
 }
 
 /* --- late recalls ----------------------------------------------------------------------------- */

@@ -119,9 +119,9 @@ bool client_has_lease(struct client *c, uint16_t shard UNUSED)
     return c->holder.listener && c->holder.lease == FAKE_LEASE_HELD;
 }
 
-bool client_await_lease(struct client *c, uint16_t shard, uint64_t until_ns UNUSED)
+bool client_await_contact(struct client *c, uint16_t shard, uint64_t until_ns)
 {
-    if (c->holder.lease == FAKE_LEASE_IDLE)
+    if (until_ns && c->holder.lease == FAKE_LEASE_IDLE)
         c->holder.lease = FAKE_LEASE_HELD;
     return client_has_lease(c, shard);
 }

@@ -479,6 +479,18 @@ TEST(a_mount_without_a_lease_gets_one_at_once)
     callbacks_destroy(c);
 }
 
+/* Its own lease ends earlier than the leader's. */
+TEST(so_does_one_that_has_just_given_its_lease_up)
+{
+    struct callbacks *c = begin();
+    join(c, B);
+    park(c, B, TERM, CALLBACKS_TELL);
+    unsigned before = told.answers;
+    listen(c, B, 0);
+    assert_int_equal(told.answers, before + 2);
+    callbacks_destroy(c);
+}
+
 TEST(a_mount_that_was_away_for_many_recalls_forgets_all)
 {
     struct callbacks *c = begin();
