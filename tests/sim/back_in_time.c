@@ -251,6 +251,20 @@ static void majority_goes_back(struct scene *c)
     start(c, c->majority, c->n);
 }
 
+/* They know nothing newer of each other, so only their patience at the start saves the others' data. */
+static void majority_goes_back_to_one_moment(struct scene *c)
+{
+    for (unsigned i = 0; i < c->majority; i++)
+        take_image(c, i);
+    pass(c, KNOWN_AFTER);
+    commit_through_last(c);
+    cut_power(c, 0, c->n);
+    restore(c, 0, c->majority);
+    start(c, 0, c->majority);
+    pass(c, SEC(1));
+    start(c, c->majority, c->n);
+}
+
 static void all_go_back_but_for(struct scene *c, const char *kept)
 {
     take_images(c, c->n - 1);
@@ -345,6 +359,7 @@ static const struct script {
     {"its replicas have moved since the image", replicas_have_moved, .moves = true},
     {"a machine is lost too", a_machine_is_lost_too},
     {"a majority goes back", majority_goes_back},
+    {"a majority goes back to one moment, and all start together", majority_goes_back_to_one_moment},
     {"all nodes go back", all_go_back},
     {"all logs go back", all_logs_go_back},
     {"one of two nodes goes back", one_goes_back, 2},
