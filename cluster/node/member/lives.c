@@ -11,10 +11,11 @@
 #define MAGIC_LEN  8
 #define HEARD_WORD " heard="
 
-#define OWN_MAX    64              /* a peer that has missed more starts can show nothing */
-#define HEARD_MAX  (2 * NODES_MAX) /* members and guests */
-#define FILE_MAX   KIB(8)
-#define SAVE_TICKS TICKS(10000) /* between two writes for nothing but higher counts */
+#define OWN_MAX     64              /* a peer that has missed more starts can show nothing */
+#define HEARD_MAX   (2 * NODES_MAX) /* members and guests */
+#define FILE_MAX    KIB(8)
+#define AWAIT_TICKS TICKS(2000)  /* by so much a dead node delays the first election */
+#define SAVE_TICKS  TICKS(10000) /* between two writes for nothing but higher counts */
 
 /* A life's low bits are random, so that two starts from one image differ. */
 #define TAG_BITS 24
@@ -40,6 +41,7 @@ struct lives {
     unsigned n_heard;
     struct rewound_marks marks;
 
+    bool has_lived;      /* the start found the file */
     uint64_t saved_life; /* the last own one in the file */
     uint64_t saved_at;   /* tick */
     bool is_urgent;      /* something has changed that should not wait for SAVE_TICKS */
@@ -351,6 +353,7 @@ int lives_load(struct node *n, bool is_log_lost, struct errmsg *msg)
     if (l->n_own > 0)
         present(l)->count = wal_count(n->wal);
     l->saved_life = last.id;
+    l->has_lived = l->n_own > 0;
     begin_life(l, number_of(last.id) + 1);
     if (err == -ERR_CORRUPT) /* it may have had marks */
         went_back(l, 0, "the file \"lives\" is damaged");
@@ -375,6 +378,14 @@ void lives_finish(struct node *n)
 }
 
 /* --- peers ------------------------------------------------------------------------------------ */
+
+bool lives_await_peers(const struct node *n)
+{
+    for (unsigned i = 0; n->lives->has_lived && n->now < AWAIT_TICKS && i < n->n_peers; i++)
+        if (n->peers[i]->started == 0)
+            return true;
+    return false;
+}
 
 void lives_say(const struct node *n, uint32_t peer, GString *software)
 {

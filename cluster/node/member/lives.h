@@ -41,6 +41,10 @@ void lives_house(struct node *n);
 /* Begins to store what is not stored. False: that is done, or has failed. */
 bool lives_flush(struct node *n);
 
+/* The node has just been started again, and a member that may know more of it has not linked yet. Nodes
+ * that were restored together would else elect a leader in the moment before that link. */
+bool lives_await_peers(const struct node *n);
+
 struct rewound_marks *lives_marks(const struct node *n);
 void lives_marks_changed(struct node *n);
 

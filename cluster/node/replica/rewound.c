@@ -222,8 +222,8 @@ static void poll_tick(struct group *g)
     if (row)
         await(g, row->held, row->n_held);
     const struct raft_floor floor = weigh_answers(g);
-    /* Those who are about to link get an election time-out, even if they may be left out. */
-    const bool is_early = n->now < n->config.election_ticks && poll->awaited.n > 0;
+    const bool is_early =
+        lives_await_peers(n) && poll->awaited.n > 0; /* they may be about to link */
     const bool knows_holders = g->gid == 0 || (row && !lives_marks(n)->all);
     if (is_early || !knows_holders || !may_do_without(&n->config, &poll->awaited))
         return;
