@@ -13,6 +13,8 @@
 #include "fs/lock/lock.h"
 #include "fs/fuse/base/slots.h"
 
+#define FLUSH_THREADS 64
+
 /* --- for the unlock barrier --- */
 
 /* On a full disk, a flush may succeed and leave a rewrite buffered. */
@@ -77,7 +79,7 @@ struct unlock_barrier *locks_create_barrier(struct volume *v)
     static const struct barrier_ops ops = {unstored, store,        defer,
                                            deferred, is_cancelled, settle_pages};
 
-    return barrier_create(&ops, v);
+    return barrier_create(&ops, v, FLUSH_THREADS);
 }
 
 /* --- for the delegations --- */

@@ -6,8 +6,7 @@
 #include "fs/fuse/base/caller.h"
 #include "fs/fuse/base/lock_fence.h"
 
-#define PRUNE_MIN     64
-#define FLUSH_THREADS 64
+#define PRUNE_MIN 64
 
 /* --- writers: static functions need the mutex, here and below --- */
 
@@ -437,13 +436,14 @@ static void flush_file(void *barrier, uint64_t ino)
     (void)b->ops->store(b->mount, NULL, ino, 0);
 }
 
-struct unlock_barrier *barrier_create(const struct barrier_ops *ops, void *mount)
+struct unlock_barrier *barrier_create(const struct barrier_ops *ops, void *mount,
+                                      unsigned flush_threads)
 {
     struct unlock_barrier *b = g_new(struct unlock_barrier, 1);
 
     *b = (struct unlock_barrier){.ops = ops,
                                  .mount = mount,
-                                 .flushes = task_pool_create(FLUSH_THREADS, flush_file, b),
+                                 .flushes = task_pool_create(flush_threads, flush_file, b),
                                  .lock = PTHREAD_MUTEX_INITIALIZER,
                                  .ended = PTHREAD_COND_INITIALIZER};
     held_locks_init(&b->held);

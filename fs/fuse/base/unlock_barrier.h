@@ -52,8 +52,9 @@ struct barrier_ops {
     int (*settle_pages)(void *mount, void *caller, const struct fuse_in_header *h);
 };
 
-struct unlock_barrier *barrier_create(const struct barrier_ops *ops,
-                                      void *mount); /* both are borrowed */
+/* ops and mount are borrowed. flush_threads: so many files are stored at once, besides one for each request. */
+struct unlock_barrier *barrier_create(const struct barrier_ops *ops, void *mount,
+                                      unsigned flush_threads);
 /* Waits for the barrier's own threads, and starts no more. Both accept NULL. */
 void barrier_stop(struct unlock_barrier *b);
 void barrier_destroy(struct unlock_barrier *b);

@@ -403,15 +403,16 @@ void relay_unsynced_poll(struct relay_unsynced *u, struct client_cancel *cancel)
     pthread_mutex_unlock(&u->lock);
 }
 
-void relay_unsynced_store(struct relay_unsynced *u, uint64_t ino, struct client_cancel *cancel)
+int relay_unsynced_store(struct relay_unsynced *u, uint64_t ino, struct client_cancel *cancel)
 {
     struct relay_ask ask = {.cancel = cancel};
     struct relay_call c = {.u = u, .ask = &ask};
 
     pthread_mutex_lock(&u->lock);
     c.head.unique = FIRST_POLL | ++u->clock << 1;
-    (void)!outcome_settle(&c, ino, true);
+    const int r = outcome_settle(&c, ino, true);
     pthread_mutex_unlock(&u->lock);
+    return r;
 }
 
 /* Another writer of the file has the same buffer on the node, and will learn the outcome. */

@@ -245,6 +245,7 @@ int relay_create(struct client *client, struct saved *saved, bool debug, struct 
     pthread_mutex_init(&r->lock, NULL);
     pthread_cond_init(&r->wanted, NULL);
     pthread_cond_init(&r->changed, NULL);
+    pthread_cond_init(&r->stored, NULL);
     r->over = eventfd(0, EFD_CLOEXEC);
     r->poll_cancel.fd = -1;
     if (r->over < 0 || client_cancel_init(&r->poll_cancel) < 0) {
@@ -296,10 +297,13 @@ static void end_threads(struct relay *r)
 {
     pthread_mutex_lock(&r->lock);
     r->ending = true;
-    while (r->threads.length || r->flushes.length) {
+    while (r->threads.length || r->stores.length) {
         pthread_cond_broadcast(&r->wanted);
-        for (GList *l = r->flushes.head; l; l = l->next)
-            client_cancel_fire(l->data);
+        for (const GList *l = r->stores.head; l; l = l->next) {
+            const struct relay_store *s = l->data;
+            if (s->is_ahead)
+                client_cancel_fire(s->cancel);
+        }
         for (GList *l = r->threads.head; l; l = l->next) {
             struct worker *w = l->data;
             if (!w->busy)
@@ -390,6 +394,7 @@ void relay_destroy(struct relay *r)
     g_array_free(r->forgets, TRUE);
     pthread_cond_destroy(&r->wanted);
     pthread_cond_destroy(&r->changed);
+    pthread_cond_destroy(&r->stored);
     pthread_mutex_destroy(&r->lock);
     g_free(r);
 }

@@ -45,10 +45,21 @@ struct relay {
     unsigned waiters; /* threads that wait for a file lock */
     struct heap_trim trim;
     bool ending;
-    GQueue flushes;  /* struct client_cancel, of the barrier's threads */
-    GArray *forgets; /* struct fuse_forget_one, which wait for company */
+    GQueue stores;         /* struct relay_store */
+    pthread_cond_t stored; /* one that was sent has ended */
+    GArray *forgets;       /* struct fuse_forget_one, which wait for company */
     pthread_t watch;
     bool watching;
+};
+
+/* A flush that the barrier has asked for. The relay's lock guards it. */
+struct relay_store {
+    uint64_t ino;
+    struct client_cancel *cancel;
+    bool is_ahead; /* no request waits for it */
+    bool is_done;
+    uint64_t asked_ns, sent_ns; /* sent_ns 0: it has not been sent */
+    GList link;
 };
 
 struct relay_flush {

@@ -4,9 +4,13 @@
  * with requests of its own before it sends the unlock.
  */
 #include "fs/fuse/base/held_locks.h"
+#include "cluster/base/thread.h"
 #include "fs/fuse/relay/kernel.h"
 #include "fs/fuse/relay/relay_impl.h"
 #include "fs/fuse/relay/unsynced_impl.h"
+
+#define CANCEL_POLL_MS 50
+#define FLUSH_THREADS  8 /* well below the node's threads for one certificate */
 
 /* 0 for BARRIER_TRANSACTIONS, for which the node waits (fs/guest/locks.c). No file counts as an upload, because its
  * data has crossed the guest's link already. */
@@ -31,40 +35,90 @@ static void watch_file(struct worker *w, uint64_t nodeid, uint64_t handle)
     pthread_mutex_unlock(&w->relay->lock);
 }
 
-static int store_for(struct worker *w, uint64_t ino, uint64_t handle)
+/* --- a node has few threads for one guest, so the barrier sends one flush of a file at a time --- */
+
+/* The lock is held. */
+static bool is_being_sent(const struct relay *r, uint64_t ino)
+{
+    for (const GList *l = r->stores.head; l; l = l->next) {
+        const struct relay_store *s = l->data;
+        if (s->ino == ino && s->sent_ns)
+            return true;
+    }
+    return false;
+}
+
+/* True: the caller has to send it. store_end must follow in any case. */
+static bool store_begin(struct relay *r, struct relay_store *s)
+{
+    const bool waits = !s->is_ahead;
+
+    pthread_mutex_lock(&r->lock);
+    s->link.data = s;
+    s->asked_ns = clock_mono_ns();
+    g_queue_push_tail_link(&r->stores, &s->link);
+    while (waits && !s->is_done && is_being_sent(r, s->ino) && !relay_is_cancelled(s->cancel))
+        cond_wait_until(&r->stored, &r->lock, clock_deadline(CANCEL_POLL_MS));
+    if (!s->is_done && !is_being_sent(r, s->ino) && (waits || !r->ending))
+        s->sent_ns = clock_mono_ns();
+    pthread_mutex_unlock(&r->lock);
+    return s->sent_ns != 0;
+}
+
+/* A flush also serves all who had asked before it was sent. Returns whether one has served s. */
+static bool store_end(struct relay *r, struct relay_store *s, bool has_flushed)
+{
+    pthread_mutex_lock(&r->lock);
+    for (const GList *l = r->stores.head; l && has_flushed; l = l->next) {
+        struct relay_store *other = l->data;
+        other->is_done |= other->ino == s->ino && other->asked_ns <= s->sent_ns;
+    }
+    g_queue_unlink(&r->stores, &s->link);
+    if (s->sent_ns)
+        pthread_cond_broadcast(&r->stored);
+    pthread_mutex_unlock(&r->lock);
+    return s->is_done;
+}
+
+static bool flush_for(struct worker *w, uint64_t ino)
 {
     struct relay_unsynced *u = w->relay->unsynced;
-    const uint64_t own_node = w->flush.nodeid, own_handle = w->flush.handle;
     struct relay_call c CLEANUP(relay_call_finish) = {0};
 
-    watch_file(w, ino, handle);
     pthread_mutex_lock(&u->lock);
     relay_call_init(&c, u, &w->ask);
     const int r = outcome_settle(&c, ino, true);
     pthread_mutex_unlock(&u->lock);
+    return r != -ERR_CANCELED;
+}
+
+static int store_for(struct worker *w, uint64_t ino, uint64_t handle)
+{
+    const uint64_t own_node = w->flush.nodeid, own_handle = w->flush.handle;
+    struct relay_store s = {.ino = ino, .cancel = &w->cancel};
+
+    watch_file(w, ino, handle);
+    const bool has_flushed = store_begin(w->relay, &s) && flush_for(w, ino);
+    const bool is_stored = store_end(w->relay, &s, has_flushed);
     watch_file(w, own_node, own_handle);
-    return r == -ERR_CANCELED ? -EINTR : 0;
+    return is_stored ? 0 : -EINTR;
 }
 
 /* On a thread of the barrier. It only comes ahead of a store_for, so it may give up. */
 static void store_ahead(struct relay *r, uint64_t ino)
 {
     struct client_cancel cancel;
-    GList link = {.data = &cancel};
+    struct relay_store s = {.ino = ino, .cancel = &cancel, .is_ahead = true};
 
     if (client_cancel_init(&cancel) < 0)
         return;
-    pthread_mutex_lock(&r->lock);
-    const bool is_ending = r->ending;
-    g_queue_push_tail_link(&r->flushes, &link);
-    pthread_mutex_unlock(&r->lock);
-    if (!is_ending)
-        relay_unsynced_store(r->unsynced, ino, &cancel);
-    pthread_mutex_lock(&r->lock);
-    g_queue_unlink(&r->flushes, &link);
-    pthread_mutex_unlock(&r->lock);
+    const bool has_flushed =
+        store_begin(r, &s) && relay_unsynced_store(r->unsynced, ino, &cancel) == 0;
+    (void)store_end(r, &s, has_flushed);
     client_cancel_finish(&cancel);
 }
+
+/* --- the barrier --- */
 
 static int store(void *relay, void *worker, uint64_t ino, uint64_t handle)
 {
@@ -95,7 +149,7 @@ struct unlock_barrier *relay_barrier_create(struct relay *r)
                                            .store = store,
                                            .is_cancelled = is_cancelled,
                                            .settle_pages = settle_pages};
-    struct unlock_barrier *b = barrier_create(&ops, r);
+    struct unlock_barrier *b = barrier_create(&ops, r, FLUSH_THREADS);
     g_autoptr(GList) handles = g_hash_table_get_keys(r->unsynced->handles);
 
     for (const GList *l = handles; l; l = l->next) {

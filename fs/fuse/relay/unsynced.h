@@ -38,6 +38,7 @@ NODISCARD int relay_unsynced_resume(struct relay_unsynced *u, struct relay_ask *
  * file that was stored long ago. Call it periodically. It waits for a node until `cancel` fires. */
 void relay_unsynced_poll(struct relay_unsynced *u, struct client_cancel *cancel);
 /* Has the node store the file's writes. It waits until `cancel` fires. */
-void relay_unsynced_store(struct relay_unsynced *u, uint64_t ino, struct client_cancel *cancel);
+NODISCARD int relay_unsynced_store(struct relay_unsynced *u, uint64_t ino,
+                                   struct client_cancel *cancel);
 /* Ends the marks that are due. Call it periodically; it sends no request. */
 void relay_unsynced_expire(struct relay_unsynced *u);

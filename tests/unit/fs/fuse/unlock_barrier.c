@@ -199,7 +199,7 @@ static void begin_after_restart(void)
 
     barrier_destroy(w.barrier);
     now_ns += LONG_NS;
-    w = (struct world){.barrier = barrier_create(&ops, NULL),
+    w = (struct world){.barrier = barrier_create(&ops, NULL, 1),
                        .parents = {[HOLDER] = SHELL,
                                    [CHILD] = HOLDER,
                                    [OTHER_CHILD] = HOLDER,
