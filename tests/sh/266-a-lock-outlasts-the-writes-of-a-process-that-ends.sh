@@ -2,39 +2,16 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: fs/fuse fs/guest fs/lock
 # Jobs write under a lock and end, while the group of their data hangs and that of their locks works. Their locks stay
-# until the data is stored. No other lock waits for that, nor for the data of a living program.
+# until the data is stored. No other lock waits for that, nor for the data of a living stranger.
 . "$(dirname "$0")/lib.sh"
-. "$top/tests/lib/restart.sh"
-kinds=${RAFTFS_KINDS:-plain writeback guest}
-raftfsctl init "$T/cluster" --nodes 3 --port "$(free_port 3)" --groups 0 --shards 2 >init.log || fail "init"
-nodes_start 3
-await_level cluster
-for kind in $kinds second; do mount_kind "$kind"; done
-touch guest.log
-hanging=$(majority_without guest.log | grep -vx "$(leader)" | head -n 1)
-ctl group create --gid 1 --members "n$(leader)" && ctl --timeout 60 group join 1 || fail "the first group"
-ctl group create --gid 2 --members "n$hanging" && ctl --timeout 60 group join 2 >moved || fail "the second group"
-grep -q "1 shard: 1$" moved || fail "the second group has not got the second shard: $(cat moved)"
+. "$top/tests/lib/lock_holders.sh"
+two_groups
 cat >jobs.py <<'END'
-import fcntl, itertools, mmap, os, select, signal, sys, threading
+import fcntl, mmap, os, select, signal, sys, threading
 from callers import Program, await_all, new_file, start_calls, stopped
+from lock_holders import SPREAD, has_spread, is_free, name_in_first_shard, write_spread
 
 node, mounts = int(sys.argv[1]), sys.argv[2:]
-OFFSETS = [stripe << 24 for stripe in range(1, 25)]  # a hash puts some into each shard
-SHARD_SHIFT = 53  # of an inode number
-names = map(str, itertools.count())
-
-
-def name_in_first_shard():
-    for name in names:
-        os.close(new_file(f"second/{name}"))
-        if os.stat(f"second/{name}").st_ino >> SHARD_SHIFT & 1 == 0:
-            return name
-
-
-def write(fd):
-    for offset in OFFSETS:
-        os.pwrite(fd, b"output", offset)
 
 
 def die():
@@ -43,19 +20,19 @@ def die():
 
 def killed_with_flock(lock, out):
     fcntl.flock(lock, fcntl.LOCK_EX)
-    write(out)
+    write_spread(out)
     die()
 
 
 def killed_with_fcntl(lock, out):
     fcntl.lockf(lock, fcntl.LOCK_EX)
-    write(out)
+    write_spread(out)
     die()
 
 
 def exit_after_thread(lock, out):
     fcntl.lockf(lock, fcntl.LOCK_EX)
-    writer = threading.Thread(target=write, args=(out,))
+    writer = threading.Thread(target=write_spread, args=(out,))
     writer.start()
     writer.join()
     yield
@@ -64,7 +41,7 @@ def exit_after_thread(lock, out):
 def child_is_killed(lock, out):
     fcntl.lockf(lock, fcntl.LOCK_EX)
     if os.fork() == 0:
-        write(out)
+        write_spread(out)
         die()
     os.wait()
     yield
@@ -75,13 +52,13 @@ def killed_with_mapping_child(lock, out):
     """Linux holds the child until its pages are stored."""
     fcntl.lockf(lock, fcntl.LOCK_EX)
     path = os.readlink(f"/proc/self/fd/{out}")
-    os.ftruncate(out, OFFSETS[-1] + 6)
+    os.ftruncate(out, SPREAD[-1] + 6)
     os.close(out)
     os.setpgid(0, 0)
     if os.fork() == 0:
         pages = mmap.mmap(new_file(path), 0)
         pages.madvise(mmap.MADV_RANDOM)
-        for offset in OFFSETS:
+        for offset in SPREAD:
             pages[offset:offset + 6] = b"output"
         yield
         os.killpg(0, signal.SIGKILL)
@@ -114,20 +91,13 @@ def prepare(how):
 
 
 def is_unlocked(p):
-    with open(f"second/{p.lock}", "r+") as f:
-        try:
-            fcntl.flock(f, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            fcntl.lockf(f, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError:
-            return False
-    return True
+    return is_free(f"second/{p.lock}")
 
 
 def is_stored_once_unlocked(p):
     if not is_unlocked(p):
         return False
-    with open(f"second/{p.out}", "rb") as f:
-        assert all(os.pread(f.fileno(), 6, offset) == b"output" for offset in OFFSETS), f"{p.dir} has unlocked too early"
+    assert has_spread(f"second/{p.out}"), f"{p.dir} has unlocked too early"
     return True
 
 
@@ -171,7 +141,7 @@ programs = list(prepare(exit_beside_living_writer))
 with stopped(node):
     step(programs)
     for p in programs:
-        write(new_file(f"{p.mount}/{p.out}"))
+        write_spread(new_file(f"{p.mount}/{p.out}"))
     run_to_end(programs)
     await_all("unlocked", is_unlocked, programs)
 END
