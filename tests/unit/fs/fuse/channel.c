@@ -2,6 +2,7 @@
 /* What is said to the kernel, and heard from it, past libfuse; a pipe is the kernel here. */
 #include <linux/fuse.h>
 #include <unistd.h>
+#include "fs/fuse/base/lock_fence.h"
 #include "fs/fuse/daemon.h"
 #include "fs/fuse/snapdir/snapdir.h"
 #include "fs/fuse/status/op_stats.h"
@@ -33,6 +34,11 @@ void fuse_session_process_buf(struct fuse_session *s UNUSED, const struct fuse_b
     served = *(const struct fuse_in_header *)buf->mem;
     if (served.opcode == FUSE_INIT)
         assert_int_equal(write(device, &m, sizeof(m)), sizeof(m));
+}
+
+bool lock_fence_covers(uint32_t opcode UNUSED, const void *in UNUSED)
+{
+    return false;
 }
 
 bool dirty_pages_begin(struct dirty_pages_request *r UNUSED, const struct fuse_in_header *h UNUSED)
