@@ -71,19 +71,20 @@ TEST(a_peer_that_has_missed_more_starts_than_the_node_remembers_causes_no_alarm)
     cluster_destroy(c);
 }
 
-static void note_left(void *has_left)
+static bool has_left;
+
+static void note_left(void *ctx)
 {
-    *(bool *)has_left = true;
+    has_left = true;
 }
 
 TEST(higher_counts_are_stored_seldom_but_at_a_clean_end)
 {
     struct cluster *c = acquainted();
-    bool has_left = false;
     g_autoptr(GBytes) before = read_file(c, 2);
     write_something(c);
     assert_true(file_is(c, 2, before));
-    node_leave(c->nodes[1].node, note_left, &has_left);
+    node_leave(c->nodes[1].node, note_left, NULL);
     EVENTUALLY(c, has_left);
     assert_false(file_is(c, 2, before));
     cluster_destroy(c);
