@@ -34,9 +34,9 @@ def lock(name, how=fcntl.flock, mode=fcntl.LOCK_EX):
     held = os.open(f"{top}/{name}", os.O_RDWR | os.O_CREAT)
     how(held, mode)
 
-def read(path):
+def read(path, flags=os.O_RDONLY):
     global held
-    held = os.open(path, os.O_RDONLY)
+    held = os.open(path, flags)
 
 def spawn(prefix=""):
     subprocess.Popen(prefix.split() + ACTOR)
@@ -88,6 +88,10 @@ def eventually(condition):
         assert time.monotonic() < deadline, "it takes too long"
         time.sleep(0.05)  # this is no wait, but the interval of a poll
 
+def parent_of(pid):
+    with open(f"/proc/{pid}/stat") as f:
+        return int(f.read().rpartition(")")[2].split()[1])
+
 def shell(command):
     print(command, flush=True)
     sys.stdin.readline()
@@ -118,6 +122,9 @@ def direct():
     }
     helper = closer.child()
     terminal = editor.child("spawn_on_terminal()")
+    quitter = Actor(plain).do("lock('quitter')")
+    closed_terminal = quitter.child("spawn_on_terminal()")
+    job = closed_terminal.child("spawn('nohup')")
     spared = {
         "a stranger": Actor(plain),
         "a reader of the lock file": Actor(plain).do("read(top + '/editor')"),
@@ -125,6 +132,10 @@ def direct():
         "a shell in an editor's terminal": terminal,
         "a daemon that was started there": terminal.child("spawn('setsid')"),
         "the holder of a shared lock": sharer,
+        "one that has only the path": Actor(plain).do("read(top + '/o', os.O_PATH)"),
+        "a shell that has unlocked": Actor('exec 9>"$top/once"; flock 9; flock -u 9; exec "$@"'),
+        "one that has a shared lock since": Actor('exec 9>"$top/again"; flock 9; flock -u 9; flock -s 9; exec "$@"'),
+        "a program that has unlocked": Actor(plain).do("lock('twice', fcntl.lockf)").do("fcntl.lockf(held, fcntl.LOCK_UN)"),
     }
     expect("ok", fenced | spared)
     os.fsync(os.open(f"{top}/data", os.O_RDONLY))
@@ -142,6 +153,11 @@ def direct():
     with open(f"{top.split('/')[0]}.log") as f:
         text = f.read()
     assert all(text.count(f"process {actor.pid} (python") == 1 for actor in fenced.values()), text
+
+    quitter.end()
+    assert closed_terminal.replies.readline() == ""
+    eventually(lambda: parent_of(job.pid) != closed_terminal.pid)
+    spared["a job that has outlived an editor and its terminal"] = job
 
     fenced["a child that was started after the loss"] = postmaster.child()
     fenced.pop("flock -F").end()
