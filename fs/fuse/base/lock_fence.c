@@ -317,12 +317,13 @@ static bool is_dependant(struct lock_fence *f, pid_t pid)
 }
 
 /* A terminal belongs to one session. A process that has none, as after setsid(2), goes with its elder. This is asked
- * only when it matters, because a new process gets its terminal some time after it was found. */
+ * when a process is found, because the terminal ends with the holder, and again before it is refused, because a new
+ * process gets its terminal some time after it was found. */
 static bool has_other_terminal(struct lock_fence *f, pid_t pid, struct cause cause)
 {
     struct process_kin kin;
 
-    for (unsigned i = 0; i < ELDERS_MAX && is_dependant(f, pid); i++, pid = kin.elder) {
+    for (unsigned i = 0; i < ELDERS_MAX && (i == 0 || is_dependant(f, pid)); i++, pid = kin.elder) {
         if (!process_kin(pid, &kin) || kin.session == cause.session)
             break;
         if (process_has_terminal(pid))
@@ -385,6 +386,9 @@ static struct process judge(struct lock_fence *f, const struct lost_locks *l, pi
         const struct lost_lock *own = lock_of_locker(l, pid);
         p.found = cause_in(kin.elder, &elder);
         if (own && own->ino == p.found.ino && (p.held || p.closing)) /* its own close counts */
+            p.found = (struct cause){0};
+        /* One that closes the file may be in execve(2), where the question would take a second. */
+        if (p.found.ino && !p.closing && has_other_terminal(f, pid, p.found))
             p.found = (struct cause){0};
     }
     store(f, l, pid, &p);

@@ -231,7 +231,8 @@ bool process_find_file(pid_t process, process_file_fn *matches, const void *ctx,
 
     *ret_ino = 0;
     for (const char *number; dir && (number = g_dir_read_name(dir));)
-        if (read_descriptor(process, number, &d) && matches(ctx, d.ino, d.is_writable) &&
+        if (read_descriptor(process, number, &d) && !d.is_only_path &&
+            matches(ctx, d.ino, d.is_writable) &&
             (d.mount == our_mount || is_on_our_mount(process, &d))) {
             our_mount = d.mount;
             *ret_ino = d.ino;

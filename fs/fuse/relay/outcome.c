@@ -521,6 +521,8 @@ void outcome_locked(const struct relay_call *c)
 
     if (!h->writer.written && !is_comparable(c, h))
         adopt_state(c, h);
+    if (!h->locked && !h->lock_lost) /* an earlier write lock has been released */
+        h->exclusive = false;
     h->locked = ++c->u->clock;
     if (c->in.lk.lk.type != F_WRLCK)
         return;
