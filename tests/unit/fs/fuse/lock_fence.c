@@ -182,7 +182,18 @@ TEST_WITH(the_locker_counts_without_a_descriptor_but_a_later_process_with_its_id
     the_lock.handle++;
     the_lock.locked_ns = clock_boot_ns();
     assert_int_equal(change(f.parent), -EIO);
-    assert_int_equal(change(f.child), -EIO);
+}
+
+/* A scheduler takes a lock for each job, and leaves the descriptor to the job. */
+TEST_WITH(the_other_children_of_a_locker_that_has_passed_the_descriptor_on_are_spared, set_up,
+          tear_down)
+{
+    const struct family f = start_family(false);
+
+    the_lock.locker = (uint32_t)f.parent;
+    the_lock.locked_ns = clock_boot_ns();
+    fate = LOST;
+    T_OK(change(f.child));
 }
 
 TEST_WITH(a_locker_in_execve_does_not_hold_up_the_judgement, set_up, tear_down)
@@ -193,7 +204,7 @@ TEST_WITH(a_locker_in_execve_does_not_hold_up_the_judgement, set_up, tear_down)
     fate = LOST;
     T_OK(sem_init(&exec_ends, 0, 0));
     stat_blocks = true;
-    assert_int_equal(change(f.child), -EIO);
+    assert_int_equal(change(f.parent), -EIO);
     T_OK(sem_post(&exec_ends));
 }
 
