@@ -37,6 +37,7 @@ struct process {
     uint64_t held;       /* the lost file of which it is a holder; or 0 */
     uint64_t closing;    /* the same during its FLUSH, when the descriptor is gone already */
     bool is_mere_locker; /* no descriptor shows `held` */
+    bool has_passed_on;  /* the same, although its descriptors are shown: it has no dependants */
     bool is_spared;      /* it runs on another terminal than the holders of both causes */
     pid_t session;
     struct cause found;             /* in its elder */
@@ -294,13 +295,14 @@ static void read_held(const struct lost_locks *l, pid_t pid, struct process *p)
     /* One that has just closed the file is known to live, and may be in execve(2). */
     p->is_mere_locker =
         own && !p->held && (p->closes ? !is_shown : process_had_started(pid, own->locked_ns));
+    p->has_passed_on = p->is_mere_locker && is_shown;
     if (p->is_mere_locker)
         p->held = own->ino;
 }
 
 static struct cause cause_in(pid_t pid, const struct process *elder)
 {
-    const uint64_t held = elder->closing ?: elder->held;
+    const uint64_t held = elder->closing ?: (elder->has_passed_on ? 0 : elder->held);
 
     if (held)
         return (struct cause){.ino = held, .holder = pid, .session = elder->session};
@@ -346,6 +348,7 @@ static void store(struct lock_fence *f, const struct lost_locks *l, pid_t pid,
         p->closes_seen = new->closes;
         p->held = new->held;
         p->is_mere_locker = new->is_mere_locker;
+        p->has_passed_on = new->has_passed_on;
         p->session = new->session;
         p->found = new->found;
         if (keeps)

@@ -6,7 +6,8 @@
  * processes are *fenced*:
  *
  *   - A *holder* has the lost file open, or has taken the lock. It is fenced until it closes the file. A descriptor
- *     that is only for reading does not count if the lock was taken through one for writing.
+ *     that is only for reading does not count if the lock was taken through one for writing. A locker that has left
+ *     its descriptor to another process is fenced until that one closes it, and has no dependants.
  *   - A *dependant* descends from a holder, and does not run on a terminal other than the holder's. It is fenced until
  *     it exits, or until it or that holder gets a write lock on the file again.
  *

@@ -227,17 +227,21 @@ bool process_find_file(pid_t process, process_file_fn *matches, const void *ctx,
     g_autofree char *path = g_strdup_printf("/proc/%d/fdinfo", (int)process);
     g_autoptr(GDir) dir = g_dir_open(path, 0, NULL);
     uint64_t our_mount = 0;
+    bool is_shown = false;
     struct descriptor d;
 
     *ret_ino = 0;
-    for (const char *number; dir && (number = g_dir_read_name(dir));)
-        if (read_descriptor(process, number, &d) && !d.is_only_path &&
-            matches(ctx, d.ino, d.is_writable) &&
+    for (const char *number; dir && (number = g_dir_read_name(dir));) {
+        if (!read_descriptor(process, number, &d))
+            continue;
+        is_shown = true;
+        if (!d.is_only_path && matches(ctx, d.ino, d.is_writable) &&
             (d.mount == our_mount || is_on_our_mount(process, &d))) {
             our_mount = d.mount;
             *ret_ino = d.ino;
         }
-    return dir != NULL;
+    }
+    return is_shown;
 }
 
 bool process_has_as_stderr(pid_t thread, uint64_t ino)

@@ -36,7 +36,7 @@ bool process_had_started(pid_t process, uint64_t boot_ns);
 bool process_has_terminal(pid_t process);
 
 /* Finds the file of this mount that `matches` accepts, and that has the highest descriptor; one with O_PATH does not
- * count. *ret_ino is 0 if there is none. False: the descriptors are hidden. */
+ * count. *ret_ino is 0 if there is none. False: no descriptor is shown, as after the exit of its main thread. */
 typedef bool process_file_fn(const void *ctx, uint64_t ino, bool is_writable);
 bool process_find_file(pid_t process, process_file_fn *matches, const void *ctx, uint64_t *ret_ino);
 bool process_has_as_stderr(pid_t thread, uint64_t ino); /* a file of this mount */
