@@ -10,7 +10,8 @@
 #include "fs/fuse/relay/unsynced_impl.h"
 
 #define CANCEL_POLL_MS 50
-#define FLUSH_THREADS  8 /* well below the node's threads for one certificate */
+#define SENT_MAX       16 /* half of a node's threads for one certificate */
+#define FLUSH_THREADS  (SENT_MAX / 2)
 
 /* 0 for BARRIER_TRANSACTIONS, for which the node waits (fs/guest/locks.c). No file counts as an upload, because its
  * data has crossed the guest's link already. */
@@ -35,17 +36,19 @@ static void watch_file(struct worker *w, uint64_t nodeid, uint64_t handle)
     pthread_mutex_unlock(&w->relay->lock);
 }
 
-/* --- a node has few threads for one guest, so the barrier sends one flush of a file at a time --- */
+/* --- a node has few threads for one guest, so the barrier sends few flushes, and one for each file --- */
 
 /* The lock is held. */
-static bool is_being_sent(const struct relay *r, uint64_t ino)
+static bool may_send(const struct relay *r, uint64_t ino)
 {
+    unsigned sent = 0;
+
     for (const GList *l = r->stores.head; l; l = l->next) {
         const struct relay_store *s = l->data;
-        if (s->ino == ino && s->sent_ns)
-            return true;
+        if (s->sent_ns && (s->ino == ino || ++sent == SENT_MAX))
+            return false;
     }
-    return false;
+    return true;
 }
 
 /* True: the caller has to send it. store_end must follow in any case. */
@@ -57,9 +60,9 @@ static bool store_begin(struct relay *r, struct relay_store *s)
     s->link.data = s;
     s->asked_ns = clock_mono_ns();
     g_queue_push_tail_link(&r->stores, &s->link);
-    while (waits && !s->is_done && is_being_sent(r, s->ino) && !relay_is_cancelled(s->cancel))
+    while (waits && !s->is_done && !may_send(r, s->ino) && !relay_is_cancelled(s->cancel))
         cond_wait_until(&r->stored, &r->lock, clock_deadline(CANCEL_POLL_MS));
-    if (!s->is_done && !is_being_sent(r, s->ino) && (waits || !r->ending))
+    if (!s->is_done && may_send(r, s->ino) && (waits || !r->ending))
         s->sent_ns = clock_mono_ns();
     pthread_mutex_unlock(&r->lock);
     return s->sent_ns != 0;
