@@ -367,48 +367,60 @@ TEST(a_hole_of_an_unlinked_file_is_one_while_the_session_lives)
     pair_end(&w);
 }
 
-TEST(only_a_hole_of_an_unlinked_file_costs_a_question_about_the_session)
+TEST(a_hole_of_an_unlinked_file_costs_no_question_about_the_session)
 {
     struct pair w = pair_with_sparse_orphan();
-    struct volume_file *linked = create_file(w.a.v, "linked", O_RDWR);
     char c;
-    put(linked, "x", MIB(1));
-    T_OK(volume_fsync(linked));
-    assert_int_equal(volume_read(linked, &c, 1, FS_INODE_STRIPE), 1);
-    assert_int_equal(volume_seek(linked, 0, SEEK_DATA), MIB(1));
-    assert_int_equal(volume_read(w.f, &c, 1, FS_INODE_STRIPE + FS_BLOCK), 1);
+    assert_int_equal(volume_read(w.f, &c, 1, FS_INODE_STRIPE), 1);
+    assert_int_equal(volume_seek(w.f, 0, SEEK_DATA), FS_INODE_STRIPE + FS_BLOCK);
     assert_int_equal(fake_ends_asked(w.a.client), 0);
-    volume_file_close(linked);
     pair_end(&w);
 }
 
-/* The other mount stops halfway, as between two transactions of reap(). */
-static struct pair pair_with_reclaimed_blocks(void)
+struct halfway {
+    struct pair w;
+    fs_ino content;
+    int64_t read, data, hole;
+    _Atomic bool done;
+};
+
+/* Follows the second mount's writes until it has deleted the block, and not yet the inode. */
+static void look_halfway(void *arg)
+{
+    struct halfway *h = arg;
+    char c;
+    if (fake_count_blocks(h->w.k, h->content, BLOCKS_WITH_INODE + 2) > 0) {
+        fake_after_write_by(h->w.b.client, h->w.b.v->orphan->keeper.id, look_halfway, h);
+        return;
+    }
+    h->read = volume_read(h->w.f, &c, 1, FS_INODE_STRIPE + FS_BLOCK);
+    h->data = volume_seek(h->w.f, 0, SEEK_DATA);
+    h->hole = volume_seek(h->w.f, FS_INODE_STRIPE + FS_BLOCK, SEEK_HOLE);
+    h->done = true;
+}
+
+TEST(a_reclaimed_block_is_not_taken_for_a_hole)
+{
+    struct halfway h = {pair_with_file(O_RDWR)};
+    put_many(h.w.f, 'd', FS_BLOCK, FS_INODE_STRIPE + FS_BLOCK);
+    T_OK(volume_fsync(h.w.f));
+    h.content = content_of(h.w.b.v, h.w.ino).id;
+    fake_expire(h.w.a.client);
+    look_halfway(&h);
+    T_OK(volume_unlink(h.w.b.v, FS_ROOT, "f", &root));
+    T_EVENTUALLY(h.done);
+    assert_int_equal(h.read, -EIO);
+    assert_int_equal(h.data, -EIO);
+    assert_int_equal(h.hole, -EIO);
+    pair_end(&h.w);
+}
+
+TEST(a_large_file_is_reclaimed_on_a_full_disk)
 {
     struct pair w = pair_with_sparse_orphan();
-    struct txn t CLEANUP(txn_finish) = {0};
-    const struct key block =
-        schema_block_key(content_of(w.b.v, w.ino), BLOCKS_WITH_INODE + 1, w.b.v->shards);
-    txn_delete(&t, key_view(&block));
-    T_OK(volume_run(w.b.v, &t));
-    T_OK(volume_sync(w.b.v));
-    fake_expire(w.a.client);
-    return w;
-}
-
-TEST(a_reclaimed_block_is_not_read_as_zeros)
-{
-    struct pair w = pair_with_reclaimed_blocks();
-    char c;
-    assert_int_equal(volume_read(w.f, &c, 1, FS_INODE_STRIPE + FS_BLOCK), -EIO);
-    pair_end(&w);
-}
-
-TEST(a_reclaimed_block_is_not_skipped_as_a_hole)
-{
-    struct pair w = pair_with_reclaimed_blocks();
-    assert_int_equal(volume_seek(w.f, 0, SEEK_DATA), -EIO);
-    assert_int_equal(volume_seek(w.f, FS_INODE_STRIPE + FS_BLOCK, SEEK_HOLE), -EIO);
+    fake_full(w.k, true);
+    volume_file_close(TAKE(w.f));
+    T_EVENTUALLY(fake_count_keys(w.k, 'O') == 0);
     pair_end(&w);
 }
 
