@@ -36,6 +36,11 @@ static bool is_read(const struct call *call)
     return call->kind == CALL_READ || call->kind == CALL_WAIT || call->kind == CALL_SNAPSHOT_READ;
 }
 
+static bool is_eviction(const struct call *call)
+{
+    return call->kind == CALL_EVICT || call->kind == CALL_FENCE;
+}
+
 struct call *caller_start(struct caller *c, struct call *call)
 {
     call->number = ++c->last_number;
@@ -44,7 +49,7 @@ struct call *caller_start(struct caller *c, struct call *call)
         call->due_at = c->sim->now + sim_spread(c->rng, MS(30));
     if (call->kind == CALL_OPEN) {
         call->txn.seq = ++c->sim->last_nonce;
-    } else if (call->kind != CALL_EVICT && call->kind != CALL_CATALOG && !is_read(call)) {
+    } else if (!is_eviction(call) && call->kind != CALL_CATALOG && !is_read(call)) {
         ASSERT(c->session > 0);
         call->session = call->txn.client = call->listen.client = c->session;
     }
@@ -235,6 +240,11 @@ static void encode(const struct caller *c, struct call *call, struct enc *e)
         FRAME(e, session_evict, id, &m);
         return;
     }
+    case CALL_FENCE: {
+        const struct msg_eviction m = {.op = EVICTION_RECORD, .client = call->session};
+        FRAME(e, eviction, id, &m);
+        return;
+    }
     case CALL_HELD_UP: {
         const struct msg_held_up m = {.client = call->session, .shard = call->shard};
         FRAME(e, held_up, id, &m);
@@ -349,8 +359,8 @@ static bool is_result(const struct call *call, unsigned status)
     if (call->kind == CALL_CATALOG)
         return status != ERR_NOT_LEADER && status != ERR_BUSY && status != ERR_STOPPED &&
                (status != ERR_NO_SPACE || call->type == MSG_snapshot_take);
-    return status == 0 || status == ERR_FAILED ||
-           (status == ERR_NO_SESSION && call->kind == CALL_EVICT) ||
+    return status == 0 || status == ERR_FAILED || (status == ERR_NO_SESSION && is_eviction(call)) ||
+           (status == ERR_NOT_FOUND && call->kind == CALL_FENCE) ||
            (status == ERR_NOT_FOUND && call->kind == CALL_SNAPSHOT_READ);
 }
 

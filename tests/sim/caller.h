@@ -22,7 +22,8 @@ enum call_kind {
     CALL_OPEN,
     CALL_KEEPALIVE,
     CALL_CLOSE,
-    CALL_EVICT,
+    CALL_EVICT, /* as `session evict --continue` */
+    CALL_FENCE, /* as `session evict` */
     CALL_HELD_UP,
     CALL_SNAPSHOT_READ,
     CALL_CATALOG, /* any request about snapshots to group 0's leader */
@@ -41,7 +42,7 @@ struct call {
     struct msg_txn txn;
     struct msg_listen listen;
     uint16_t shard;       /* of HELD_UP */
-    uint64_t session;     /* of EVICT; caller_start sets that of the other kinds */
+    uint64_t session;     /* of EVICT and FENCE; caller_start sets that of the other kinds */
     bool anywhere;        /* a read that is first sent to a random node */
     struct promise lease; /* that a read names, to save its read point */
     uint64_t snapshot;    /* of SNAPSHOT_READ */

@@ -282,4 +282,12 @@ void check_mounts_end(struct sim *s)
     for (guint i = 0; i < all->evicted->len; i++)
         CHECK(s, !session_events_find(timed_out, g_array_index(all->evicted, uint64_t, i)),
               "a session that was evicted counts as timed out");
+    const struct session_events *records = kv_evicted(check_owner_state(s, 0));
+    for (guint i = 0; i < all->fenced->len; i++)
+        CHECK(s, session_events_find(records, g_array_index(all->fenced, uint64_t, i)),
+              "the record of an eviction is lost");
+    for (guint i = 0; i < records->all->len; i++)
+        CHECK(s,
+              contains(all->evicted, g_array_index(records->all, struct session_event, i).client),
+              "an eviction is recorded that nobody has asked for");
 }

@@ -150,6 +150,7 @@ struct sim_mounts {
     struct sim_mount *slots[MOUNT_SLOTS];
     struct caller admin; /* it evicts sessions */
     GArray *evicted;     /* uint64_t: sessions that it has, or will have */
+    GArray *fenced;      /* uint64_t: those of them for which it was told that there is a record */
     GArray *closed;      /* uint64_t: sessions that ended with an unmount */
     GArray *reported;    /* uint64_t: sessions of which some group has recorded a loss */
     struct seen_delegations seen[SIM_GROUPS];

@@ -2,6 +2,8 @@
 /* The mounts of a run: the profile that suits them, their inodes, and what goes wrong with them. */
 #include "tests/sim/mount.h"
 
+#include "cluster/base/level.h"
+
 #define SHARDS      16 /* few, since moving them all is the most expensive part of a run */
 #define WORK_BEGINS MS(1500)
 #define OUTAGE      SEC(100)
@@ -131,16 +133,27 @@ static void admin_run(struct caller *c)
     for (guint i = c->calls->len; i-- > 0;) {
         struct call *call = g_ptr_array_index(c->calls, i);
         all->trouble_until = MAX(all->trouble_until, c->sim->now);
+        if (call->done && call->kind == CALL_FENCE && call->status != ERR_NOT_FOUND)
+            g_array_append_val(all->fenced, call->session);
         if (call->done)
             caller_drop(c, &call);
     }
 }
 
+static bool can_fence(const struct sim *s)
+{
+    for (unsigned i = 0; i < s->n; i++)
+        if (s->nodes[i].node && node_level(s->nodes[i].node) >= LEVEL_11)
+            return true;
+    return false;
+}
+
 static void evict_run(struct sim *s, struct event *e)
 {
     struct sim_mounts *all = s->mounts;
-    struct call *call = sim_call_create(CALL_EVICT, 0);
-    call->session = container_of(e, struct mount_event, event)->session;
+    const uint64_t session = container_of(e, struct mount_event, event)->session;
+    struct call *call = sim_call_create(session % 2 && can_fence(s) ? CALL_FENCE : CALL_EVICT, 0);
+    call->session = session;
     trace_line(s, "FAULT session %" G_GUINT64_FORMAT " is evicted", call->session);
     all->faults_pending--;
     s->counters.evictions++;
@@ -380,6 +393,7 @@ void mounts_init(struct sim *s)
     rng_seed(&all->rng, rng_next(&s->reads_rng));
     all->mounts = g_ptr_array_new();
     all->evicted = g_array_new(FALSE, FALSE, sizeof(uint64_t));
+    all->fenced = g_array_new(FALSE, FALSE, sizeof(uint64_t));
     all->closed = g_array_new(FALSE, FALSE, sizeof(uint64_t));
     all->reported = g_array_new(FALSE, FALSE, sizeof(uint64_t));
     mount_history_init(&all->history, s);
@@ -401,6 +415,7 @@ void mounts_finish(struct sim *s)
         mount_destroy(g_ptr_array_index(all->mounts, i));
     g_ptr_array_free(all->mounts, TRUE);
     g_array_free(all->evicted, TRUE);
+    g_array_free(all->fenced, TRUE);
     g_array_free(all->closed, TRUE);
     g_array_free(all->reported, TRUE);
     mount_history_finish(&all->history);
