@@ -170,8 +170,8 @@ NODISCARD int vnode_known(struct vnode *vn, struct inode *ret);
  * session has ended, that reads the link count again. -EIO: the file is lost. */
 NODISCARD int vnode_hold(struct vnode *vn, uint64_t session);
 /* After a block of an open file was found missing. `now` was read after that. -EIO: another mount may have reclaimed
- * the block, because the file has no links and this mount's session has ended. */
-NODISCARD int vnode_confirm_hole(struct vnode *vn, const struct inode *now);
+ * the block. This mount's session has then ended, which it may learn much later. */
+NODISCARD int inode_confirm_hole(const struct inode *now);
 /* Records that it had links when it was read under this registered session. */
 void vnode_held(struct vnode *vn, uint64_t session);
 

@@ -3,7 +3,6 @@
 #include "fs/data/data_impl.h"
 
 #include "cluster/base/clock.h"
-#include "cluster/client/session_end.h"
 
 struct view { /* of a file, as one read begins */
     uint64_t drops;
@@ -50,22 +49,9 @@ static bool shows_truncation(const struct inode *before, const struct inode *aft
             inode_content_id(after) != inode_content_id(before));
 }
 
-/* A reclaimer passes over a mount only when group 0 no longer lists its session. The mount itself may hear of that
- * much later. */
-int vnode_confirm_hole(struct vnode *vn, const struct inode *now)
+int inode_confirm_hole(const struct inode *now)
 {
-    enum session_end end;
-    if (now->nlink > 0 || vn->v->immutable)
-        return 0;
-    pthread_mutex_lock(&vn->lock);
-    const uint64_t session = vn->session;
-    pthread_mutex_unlock(&vn->lock);
-    for (unsigned tries = 1; client_session_end(vn->v->client, session, &end) < 0; tries++) {
-        const int rc = volume_timeout_ms() ? -ETIMEDOUT : volume_backoff(tries);
-        if (rc)
-            return rc;
-    }
-    return end == SESSION_END_PENDING ? 0 : -EIO;
+    return now->flags & INODE_RECLAIMING ? -EIO : 0;
 }
 
 /* Some of the data was not there: a hole, or the file was cut after `before` was read. -EAGAIN: it has
@@ -78,7 +64,7 @@ static int check_hole(struct vnode *vn, const struct inode *before, bool last, s
         return rc;
     view->size = MIN(view->size, n.size);
     bool changed = last ? shows_truncation(before, &n) : n.data_version != before->data_version;
-    return changed ? -EAGAIN : vnode_confirm_hole(vn, &n);
+    return changed ? -EAGAIN : inode_confirm_hole(&n);
 }
 
 /* The blocks of a file without links may be reclaimed while its data version stays. */

@@ -8,5 +8,5 @@
 void pinned_destroy(struct volume *v, struct pinned *p); /* p may be NULL */
 
 /* --- seek.c --- */
-/* vnode_confirm_hole for a caller that has not read the inode since it has met the holes. */
+/* inode_confirm_hole for a caller that has not read the inode since it has met the holes. */
 NODISCARD int file_confirm_holes(struct vnode *vn);

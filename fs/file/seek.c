@@ -147,7 +147,7 @@ int file_confirm_holes(struct vnode *vn)
 {
     struct inode now;
     const int rc = vnode_newest(vn, &now);
-    return rc ? rc : vnode_confirm_hole(vn, &now);
+    return rc ? rc : inode_confirm_hole(&now);
 }
 
 int64_t volume_seek(struct volume_file *f, uint64_t off, int whence)

@@ -8,6 +8,7 @@
 #include "fs/orphan/reclaim.h"
 
 #include "cluster/base/clock.h"
+#include "cluster/base/level.h"
 
 /* Inodes per transaction: each takes three compares, or three reads. */
 #define REAP_MAX (TXN_READS_MAX / 3)
@@ -76,14 +77,42 @@ static int delete_rest(struct keeper *k, fs_ino ino, const struct inode *n, bool
     return rc;
 }
 
-static void look_at(struct txn *t, fs_ino ino)
+/* Three reads for each inode. */
+static int look_at(struct keeper *k, const fs_ino *inos, unsigned n, struct txn *t)
 {
     struct key lo, hi;
-    txn_get_part(t, KEY(key_inode(ino)), 0, INODE_SIZE);
-    range_xattrs(ino, &lo, &hi);
-    txn_scan(t, key_view(&lo), key_view(&hi), 1, true);
-    range_wakes(ino, &lo, &hi);
-    txn_scan(t, key_view(&lo), key_view(&hi), 1, true);
+    txn_reset(t);
+    for (unsigned i = 0; i < n; i++) {
+        txn_get_part(t, KEY(key_inode(inos[i])), 0, INODE_SIZE);
+        range_xattrs(inos[i], &lo, &hi);
+        txn_scan(t, key_view(&lo), key_view(&hi), 1, true);
+        range_wakes(inos[i], &lo, &hi);
+        txn_scan(t, key_view(&lo), key_view(&hi), 1, true);
+    }
+    const int rc = keeper_read(k, ino_shard(*inos), t);
+    return rc < 0 ? rc : rc == 0 && t->reply.n_reads == 3 * n ? 0 : -EIO;
+}
+
+/* Flags the files whose blocks will go before their inodes (inode_confirm_hole), and renews `look`. */
+static int flag_large_files(struct keeper *k, const fs_ino *inos, unsigned n, struct txn *look)
+{
+    struct txn t CLEANUP(txn_finish) = {0};
+    for (unsigned i = 0; i < n; i++) {
+        const struct bytes row = look->reply.reads[3 * i].value;
+        struct inode inode;
+        if (inode_decode(inos[i], row, &inode) || inode.nlink > 0 || inode.hi <= FS_INODE_STRIPE ||
+            (inode.flags & INODE_RECLAIMING))
+            continue;
+        inode.flags |= INODE_RECLAIMING;
+        txn_bytes_at(&t, KEY(key_inode(inos[i])), 0, row);
+        txn_set_flags(&t, &inode);
+        txn_delete(&t, KEY(key_lock(inos[i]))); /* a full disk takes what deletes something */
+    }
+    if (t.m.n_writes == 0)
+        return 0;
+    const int rc = volume_run(k->v, &t);
+    keeper_answer(k);
+    return rc == 0 ? look_at(k, inos, n, look) : rc < 0 ? rc : -EIO;
 }
 
 /* Deletes inodes of one shard that no mount uses. */
@@ -91,11 +120,11 @@ static int reap_unknown(struct keeper *k, const fs_ino *inos, unsigned n)
 {
     bool later[REAP_MAX] = {0};
     struct txn look CLEANUP(txn_finish) = {0}, t CLEANUP(txn_finish) = {0};
-    for (unsigned i = 0; i < n; i++)
-        look_at(&look, inos[i]);
-    int rc = keeper_read(k, ino_shard(*inos), &look);
-    if (rc || look.reply.n_reads != 3 * n)
-        return rc < 0 ? rc : -EIO;
+    int rc = look_at(k, inos, n, &look);
+    if (rc == 0 && client_level(k->v->client) >= LEVEL_11)
+        rc = flag_large_files(k, inos, n, &look);
+    if (rc)
+        return rc;
     for (unsigned i = 0; i < n; i++) {
         struct inode inode;
         const struct kv_result *r = &look.reply.reads[3 * i];

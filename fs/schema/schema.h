@@ -103,6 +103,7 @@ enum inode_offset {
 
 #define INODE_CAPABILITY 1 /* it has the attribute security.capability */
 #define INODE_HAS_ACL    2 /* it has an access ACL */
+#define INODE_RECLAIMING 4 /* it has no links, and its blocks are being deleted; from LEVEL_11 on */
 
 /* Flags of directories (fs/quota/README.md). */
 #define INODE_QUOTA_ROOT    0x80 /* its quota was set on it, not inherited */

@@ -176,15 +176,18 @@ TEST(a_reader_gets_what_was_added_to_the_file_since_its_first_read)
     rig_finish(&r);
 }
 
-TEST(a_missing_block_of_an_unlinked_file_is_an_error_once_the_session_has_ended)
+TEST(a_missing_block_of_an_unlinked_file_is_an_error_once_it_is_being_reclaimed)
 {
     struct rig r;
+    struct txn t CLEANUP(txn_finish) = {0};
     char c;
     rig_init(&r, (struct node){.lends = UINT_MAX});
     T_OK(volume_unlink(r.p.a.v, FS_ROOT, "f", &root));
     T_OK(volume_sync(r.p.a.v));
     assert_int_equal(volume_read_pinned(r.f, &c, 1, MIB(1)), 1);
-    fake_expire(r.p.b.client);
+    txn_set_flags(&t, &(struct inode){.ino = r.p.ino, .flags = INODE_RECLAIMING});
+    T_OK(volume_run(r.p.a.v, &t));
+    T_OK(volume_sync(r.p.a.v));
     assert_int_equal(volume_read_pinned(r.f, &c, 1, MIB(1)), -EIO);
     rig_finish(&r);
 }
