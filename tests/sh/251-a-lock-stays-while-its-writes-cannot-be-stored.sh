@@ -106,6 +106,18 @@ def the_locker_is_killed_while_it_unlocks(split):
     yield
 
 
+@lock_stays(is_free, also_hidden=False)
+def a_stranger_is_killed_together_with_the_locker(split):
+    locker, stranger = Process(), Process()
+    lock, data = locker.open(split.lock), stranger.open(split.data)
+    yield
+    locker(flock, lock, LOCK_EX)
+    stranger(write_spread, data)
+    stranger.kill()
+    locker.end()
+    yield
+
+
 def handle_signal():
     signal.signal(signal.SIGUSR1, lambda *_: None)
 
@@ -126,5 +138,5 @@ def a_signal_arrives_while_a_lock_name_is_removed(split):
 
 run([a_child_is_killed_and_its_parent_unlocks_at_once, a_grandchild_is_killed_with_its_parent_and_the_lock_ends_in_halves,
      a_stranger_is_killed_before_it_has_stored_its_file, the_locker_is_killed_while_it_unlocks,
-     a_signal_arrives_while_a_lock_name_is_removed], [sys.argv[2:]])
+     a_stranger_is_killed_together_with_the_locker, a_signal_arrives_while_a_lock_name_is_removed], [sys.argv[2:]])
 PY
