@@ -48,10 +48,27 @@ def row(title, rounds, measure):
 
 
 locks, outputs = ({mount: new_file(mount, name) for mount in mounts} for name in ("lock", "output"))
-for count in 0, 10:
-    writers = [start_writer(mount, i) for mount in mounts for i in range(count)]
+
+
+def unlocks(title):
     for ms, rounds in (0, 2000), (20, 100), (200, 15):
-        row(f"unlock after {ms} ms, {count} writers", rounds, lambda mount: unlock(locks[mount], ms / 1000))
+        row(f"unlock after {ms} ms, {title}", rounds, lambda mount: unlock(locks[mount], ms / 1000))
+
+
+def unlocks_of_a_sibling(title):
+    """It opens its own descriptors, because the writers descend from the process that has opened the others."""
+    if pid := os.fork():
+        os.waitpid(pid, 0)
+        return
+    locks.update({mount: new_file(mount, "other-lock") for mount in mounts})
+    unlocks(title)
+    os._exit(0)
+
+
+# An unlock owes what the locker's children have written, but nothing for other writers.
+for count, title, measure in (0, "0 writers", unlocks), (10, "10 writers", unlocks_of_a_sibling), (10, "10 children", unlocks):
+    writers = [start_writer(mount, i) for mount in mounts for i in range(count)]
+    measure(title)
     for pid in writers:
         os.kill(pid, 9)
         os.waitpid(pid, 0)
