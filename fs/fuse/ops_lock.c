@@ -34,15 +34,16 @@ static uint64_t unstored(void *volume, uint64_t ino, uint64_t written_ns)
 }
 
 /* The file's handles report a failure. */
-static int store(void *volume, void *request, uint64_t ino, uint64_t handle UNUSED)
+static int store(void *volume, void *request, uint64_t ino, uint64_t handle UNUSED,
+                 enum barrier_store how)
 {
     if (ino == BARRIER_TRANSACTIONS)
         return volume_await_abandoned(volume);
     struct vnode *vn CLEANUP(vnode_put) = vnode_get(volume, ino);
     struct vnode *own = request ? request_flushes(request, vn) : NULL;
     int err = vnode_flush(vn, FLUSH_SYNC);
-    if (err == 0 && rollback_is_empty(vn)) /* on a full disk, a rewrite waits for a close */
-        err = vnode_flush(vn, FLUSH_CLOSE);
+    if (err == 0 && how != STORE_AHEAD && rollback_is_empty(vn))
+        err = vnode_flush(vn, how == STORE_FINAL ? FLUSH_CLOSE : FLUSH_NO_SPACE);
     if (request)
         (void)request_flushes(request, own);
     return err == -EINTR ? err : 0;

@@ -277,7 +277,9 @@ int op_flush(struct op *r)
     if (rc)
         return rc;
     note_missed_reply(r, h, flags);
-    if (flags & GUEST_FLUSH_NO_CLOSE)
+    if (flags & GUEST_FLUSH_URGENT) /* the handles report a failure */
+        rc = vnode_flush(h->file->vn, FLUSH_NO_SPACE) == -EINTR ? -EINTR : 0;
+    else if (flags & GUEST_FLUSH_NO_CLOSE)
         rc = volume_try_flush(h->file) ? 0 : -EBUSY;
     else
         rc = flush_at_close(r, h);

@@ -110,6 +110,8 @@ static inline void guest_set_epoch(void *header, uint16_t epoch)
 /* It is the mount's own. No descriptor was closed, so it ends no lock and no rewrite, and does not wait for an outage.
  * EBUSY: data of the file is still buffered. */
 #define GUEST_FLUSH_NO_CLOSE 2U
+/* With that one: it waits until what is buffered now is stored or lost. A node of level 10 ignores it. */
+#define GUEST_FLUSH_URGENT 4U
 /* Also among the flags of an FSYNC. The mount has abandoned a FLUSH or FSYNC of this handle, so a loss since its
  * last successful FSYNC counts as neither told nor reported. */
 #define GUEST_REPLY_MISSED (1U << 16)

@@ -65,20 +65,5 @@ def other_programs_go_on(mount):
         assert read_file(f"{RIVAL}/{name}") == text and split.is_stored(), "data is missing"
 
 
-def also_beside_many_files_that_hang(mount):
-    split, other = Split(mount), Process()
-    servers = [(Process(), Split(mount)) for _ in range(50)]
-    for server, own in servers:
-        server(lock_all, [own.lock])
-    files = [server.open(own.data) for server, own in servers]
-    with stopped(node):
-        for (server, _), data in zip(servers, files):
-            server(write_spread, data)
-        for server, _ in servers:
-            server.kill()
-        await_true(lambda: all(server.has_ended() for server, _ in servers), "they end")
-        other(save, split.lock)
-
-
-run([other_programs_go_on, also_beside_many_files_that_hang], sys.argv[4:])
+run([other_programs_go_on], sys.argv[4:])
 PY

@@ -23,6 +23,7 @@ struct payment {
 
 /* --- what is owed: the mutex is held --- */
 
+/* process: counts besides those of the lineage, which may not have been read. */
 static bool covers(const struct lock_debt *d, uint32_t process, const struct lineage *l)
 {
     if (d->scope < DEBT_HOLDERS)
@@ -63,7 +64,8 @@ static struct owed find_writers(const struct payment *p, GArray *ret)
         if (w->last_ns < d->since_ns)
             break;
         if (w->first_ns > d->until_ns || w->ino == p->locked_ino ||
-            !(w->is_abandoned || covers(d, w->process, &w->lineage)))
+            !(w->is_abandoned || covers(d, w->process, &w->lineage) ||
+              covers(d, w->opener, &(struct lineage){0})))
             continue;
         const uint64_t bytes = debts_unstored(p->b, w);
         if (bytes == 0)
@@ -104,7 +106,7 @@ static GHashTable *find_mappers(const struct payment *p)
         if (f->opened_ns < p->debt->since_ns)
             break;
         if (f->opened_ns > p->debt->until_ns || f->opener == p->unlocker ||
-            !covers(p->debt, f->opener, &f->lineage))
+            !(f->is_abandoned || covers(p->debt, f->opener, &f->lineage)))
             continue;
         found = found ?: g_hash_table_new(NULL, NULL);
         g_hash_table_add(found, GUINT_TO_POINTER(f->opener));
@@ -200,7 +202,8 @@ int debts_store(struct unlock_barrier *b, void *caller, const GArray *writers)
         const struct writer *w = &g_array_index(writers, struct writer, i);
         if (b->ops->unstored(b->mount, w->ino, w->last_ns) > 0) {
             pthread_mutex_unlock(&b->lock);
-            r = b->ops->store(b->mount, caller, w->ino, w->handle);
+            r = b->ops->store(b->mount, caller, w->ino, w->handle,
+                              w->is_abandoned ? STORE_FINAL : STORE_PARTIAL);
             pthread_mutex_lock(&b->lock);
         }
         struct writer *listed = writers_find(&b->writers, w->handle, w->process);

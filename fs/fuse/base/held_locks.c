@@ -158,6 +158,16 @@ uint64_t held_locks_since(const struct held_locks *all, const struct fuse_in_hea
     return since_ns;
 }
 
+uint64_t held_locks_since_of_handle(const struct held_locks *all, const struct fuse_in_header *h)
+{
+    const struct {
+        struct fuse_in_header h;
+        uint64_t handle;
+    } release = {{.opcode = FUSE_RELEASE, .nodeid = h->nodeid}, request_handle(h)};
+
+    return held_locks_since(all, &release.h);
+}
+
 uint64_t held_locks_oldest(const struct held_locks *all, uint64_t ino, uint64_t *ret_handle)
 {
     const GArray *locks = g_hash_table_lookup(all->files, &ino);

@@ -60,6 +60,8 @@ bool held_locks_conflict(const struct held_locks *all, const struct fuse_in_head
 
 /* When the oldest lock was granted that a SETLK, FLUSH or RELEASE releases or downgrades; UINT64_MAX: there is none. */
 uint64_t held_locks_since(const struct held_locks *all, const struct fuse_in_header *h);
+/* The same of the locks that end with the RELEASE of a FLUSH's handle. */
+uint64_t held_locks_since_of_handle(const struct held_locks *all, const struct fuse_in_header *h);
 /* The same of all locks on a file. *ret_handle: of that lock. */
 uint64_t held_locks_oldest(const struct held_locks *all, uint64_t ino, uint64_t *ret_handle);
 /* Whether a request is for one of the brief locks that SQLite takes on the file NAME-shm in WAL mode, by an owner that

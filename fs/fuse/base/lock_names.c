@@ -97,6 +97,13 @@ guint request_name_hash(const struct fuse_in_header *h)
     return key_hash(&key);
 }
 
+guint request_new_name_hash(const struct fuse_in_header *h)
+{
+    const struct key key = made_by(h);
+
+    return key_hash(&key);
+}
+
 /* --- the table --- */
 
 static void remove_entry(struct lock_names *all, struct entry *e)

@@ -34,6 +34,7 @@ bool request_makes_name(const struct fuse_in_header *h);
 bool request_removes_name(const struct fuse_in_header *h);
 /* Of the directory and name that a LOOKUP finds, or that such a removal removes. */
 guint request_name_hash(const struct fuse_in_header *h);
+guint request_new_name_hash(const struct fuse_in_header *h); /* of one that it makes */
 
 /* After such a request has succeeded. */
 void lock_names_add(struct lock_names *all, const struct fuse_in_header *h, struct lock_name name);

@@ -47,6 +47,10 @@ static void abandon(struct unlock_barrier *b, uint32_t process)
         struct barrier_request *r = l->data;
         r->is_abandoned |= r->process == process;
     }
+    for (const GList *l = b->writers.mappable.head; l; l = l->next) {
+        struct open_file *f = l->data;
+        f->is_abandoned |= f->opener == process;
+    }
 }
 
 static void note_close(const struct barrier_request *r, bool aborted)
@@ -71,6 +75,98 @@ static void list_as_running(struct barrier_request *r)
     g_queue_push_tail_link(&r->barrier->running, &r->link);
 }
 
+/* A large buffer is an upload beside the name, unless its file was open and idle when that was made. */
+static bool is_guarded(struct unlock_barrier *b, struct writer *w, uint64_t made_ns)
+{
+    const bool was_idle = w->opened_ns < made_ns && w->first_ns >= made_ns;
+    const uint64_t bytes = w->last_ns >= made_ns ? debts_unstored(b, w) : 0;
+
+    return bytes > 0 && (bytes <= BARRIER_UPLOAD_BYTES || was_idle);
+}
+
+/* Appends the guarded writers of a process, other than the file that has the name. */
+static void find_guarded(struct unlock_barrier *b, const struct lock_name *name, uint32_t holder,
+                         GArray *ret)
+{
+    for (GList *l = b->writers.by_time.head, *next; l; l = next) {
+        struct writer *w = l->data;
+        next = l->next;
+        if (w->last_ns < name->made_ns)
+            break;
+        if (w->process == holder && w->ino != BARRIER_TRANSACTIONS && w->handle != name->handle &&
+            is_guarded(b, w, name->made_ns))
+            g_array_append_vals(ret, w, 1);
+    }
+}
+
+/* --- processes that end --- */
+
+static enum caller_state state_of(struct unlock_barrier *b, uint32_t thread)
+{
+    pthread_mutex_unlock(&b->lock);
+    const enum caller_state state = caller_state((pid_t)thread);
+    pthread_mutex_lock(&b->lock);
+    return state;
+}
+
+static bool is_ending(enum caller_state state)
+{
+    return state == CALLER_KILLED || state == CALLER_EXITS || state == CALLER_GONE;
+}
+
+static void add_active(GHashTable *all, uint32_t process, bool is_abandoned)
+{
+    if (process != NO_PROCESS)
+        g_hash_table_insert(all, GUINT_TO_POINTER(process), GINT_TO_POINTER(is_abandoned));
+}
+
+/* The processes that have changed something since then, or may have mapped a file -> whether they are abandoned. */
+static GHashTable *find_active(const struct unlock_barrier *b, uint64_t since_ns)
+{
+    GHashTable *found = g_hash_table_new(NULL, NULL);
+
+    for (const GList *l = b->writers.by_time.head; l; l = l->next) {
+        const struct writer *w = l->data;
+        if (w->last_ns < since_ns)
+            break;
+        add_active(found, w->process, w->is_abandoned);
+    }
+    for (const GList *l = b->writers.mappable.head; l; l = l->next) {
+        const struct open_file *f = l->data;
+        if (f->opened_ns < since_ns)
+            break;
+        add_active(found, f->opener, f->is_abandoned);
+    }
+    for (const GList *l = b->running.head; l; l = l->next) {
+        const struct barrier_request *r = l->data;
+        if (r->h->opcode != FUSE_FLUSH && r->began_ns >= since_ns)
+            add_active(found, r->process, r->is_abandoned);
+    }
+    return found;
+}
+
+/* A holder is often killed together with its pipeline or its service, whose other processes need not descend from it.
+ * is_holder: it has not merely inherited the descriptor, like each command of a script, so its exit counts as a kill.
+ * Returns whether the process that closes is ending. /proc is read only if somebody has been active. */
+static bool abandon_ending(const struct barrier_request *close, uint64_t since_ns, bool is_holder)
+{
+    struct unlock_barrier *b = close->barrier;
+    g_autoptr(GHashTable) active = find_active(b, since_ns);
+    const enum caller_state state =
+        g_hash_table_size(active) > 0 ? state_of(b, close->h->pid) : CALLER_LIVES;
+    GHashTableIter all;
+    void *key, *is_abandoned;
+
+    if (!is_ending(state) || (state == CALLER_EXITS && !is_holder))
+        return is_ending(state);
+    for (g_hash_table_iter_init(&all, active); g_hash_table_iter_next(&all, &key, &is_abandoned);) {
+        const uint32_t process = GPOINTER_TO_UINT(key);
+        if (!is_abandoned && (process == close->process || is_ending(state_of(b, process))))
+            abandon(b, process);
+    }
+    return true;
+}
+
 /* --- unlocks --- */
 
 /* handle: of the locked file. */
@@ -92,8 +188,7 @@ static int settle_pages(const struct barrier_request *r, void *caller)
 {
     struct unlock_barrier *b = r->barrier;
 
-    if (!b->ops->settle_pages || !request_is_setlk(r->h) ||
-        !held_locks_end_page_guard(&b->held, r->h))
+    if (!b->ops->settle_pages || !held_locks_end_page_guard(&b->held, r->h))
         return 0;
     pthread_mutex_unlock(&b->lock);
     const int rc = b->ops->settle_pages(b->mount, caller, r->h);
@@ -101,20 +196,54 @@ static int settle_pages(const struct barrier_request *r, void *caller)
     return rc;
 }
 
+static int store_for_parent(const struct barrier_request *release, void *caller, uint64_t since_ns)
+{
+    struct unlock_barrier *b = release->barrier;
+    const struct open_file *f = writers_find_file(&b->writers, request_handle(release->h));
+    g_autoptr(GArray) due = g_array_new(FALSE, FALSE, sizeof(struct writer));
+
+    if (f && f->parent != NO_PROCESS)
+        find_guarded(b, &(struct lock_name){.made_ns = since_ns}, f->parent, due);
+    return debts_store(b, caller, due);
+}
+
+/* When the oldest lock was granted whose debt a FLUSH pays; UINT64_MAX: there is none.
+ *
+ * An flock ends with the RELEASE, which close(2) does not wait for. But the program expects its lock to be free then.
+ * So the opener's close, which is usually the last, pays beforehand. An exit does not: it closes its other files next. */
+static uint64_t judge_close(const struct barrier_request *r)
+{
+    struct unlock_barrier *b = r->barrier;
+    const uint64_t own_ns = held_locks_since(&b->held, r->h);
+    const uint64_t any_ns = MIN(own_ns, held_locks_since_of_handle(&b->held, r->h));
+
+    if (any_ns == UINT64_MAX)
+        return UINT64_MAX;
+    const struct open_file *f = writers_find_file(&b->writers, request_handle(r->h));
+    const bool is_opener = f && f->opener == r->process;
+    const bool ends = abandon_ending(r, any_ns, is_opener || !f || own_ns != UINT64_MAX);
+    return is_opener && !ends ? any_ns : own_ns;
+}
+
 static int await_unlock(struct barrier_request *r, void *caller)
 {
     struct unlock_barrier *b = r->barrier;
-    const uint64_t since_ns = held_locks_since(&b->held, r->h);
+    const bool flushes = r->h->opcode == FUSE_FLUSH;
 
+    if (flushes && held_locks_since(&b->held, r->h) != UINT64_MAX)
+        list_as_running(r);
+    const uint64_t since_ns = flushes ? judge_close(r) : held_locks_since(&b->held, r->h);
     if (since_ns == UINT64_MAX)
         return 0;
-    if (r->h->opcode == FUSE_FLUSH)
-        list_as_running(r);
     struct lock_debt debt = debt_of(r, request_handle(r->h), since_ns);
     /* No other mount can have that database open (fs/lock/lock.c), and the release of the lasting lock owes all. */
     if (held_locks_is_sqlite_wal(&b->held, r->h))
         debt.scope = DEBT_ABANDONED;
-    const int rc = settle_pages(r, caller) ?: debts_settle(r, caller, &debt);
+    int rc = request_is_setlk(r->h) ? settle_pages(r, caller) : 0;
+    if (r->h->opcode == FUSE_RELEASE)
+        rc = store_for_parent(r, caller, since_ns);
+    if (rc == 0)
+        rc = debts_settle(r, caller, &debt);
     if (rc == 0 && !request_takes_lock(r->h)) {
         held_locks_remove(&b->held, r->h, r->began_ns);
         b->has_locks = held_locks_exist(&b->held);
@@ -160,9 +289,8 @@ static struct lock_debt deferred_debt(const struct unlock_barrier *b, uint64_t i
     return b->has_deferred ? b->ops->deferred(b->mount, ino) : (struct lock_debt){0};
 }
 
-static int await_removal_of_locked_file(const struct barrier_request *r, void *caller)
+static int await_removal_of_locked_file(const struct barrier_request *r, void *caller, guint name)
 {
-    const guint name = request_name_hash(r->h);
     const struct locked_lookup found = r->barrier->lookups[name % LOOKUPS];
     uint64_t handle;
 
@@ -175,30 +303,6 @@ static int await_removal_of_locked_file(const struct barrier_request *r, void *c
         lock_debt_add(&sum, &own);
     }
     return sum.scope == DEBT_NONE ? 0 : debts_pay(r, caller, &sum, found.ino);
-}
-
-/* A large buffer is an upload beside the name, unless its file was open and idle when that was made. */
-static bool is_guarded(struct unlock_barrier *b, struct writer *w, uint64_t made_ns)
-{
-    const bool was_idle = w->opened_ns < made_ns && w->first_ns >= made_ns;
-    const uint64_t bytes = w->last_ns >= made_ns ? debts_unstored(b, w) : 0;
-
-    return bytes > 0 && (bytes <= BARRIER_UPLOAD_BYTES || was_idle);
-}
-
-/* Appends the guarded writers of a process, other than the file that has the name. */
-static void find_guarded(struct unlock_barrier *b, const struct lock_name *name, uint32_t holder,
-                         GArray *ret)
-{
-    for (GList *l = b->writers.by_time.head, *next; l; l = next) {
-        struct writer *w = l->data;
-        next = l->next;
-        if (w->last_ns < name->made_ns)
-            break;
-        if (w->process == holder && w->ino != BARRIER_TRANSACTIONS && w->handle != name->handle &&
-            is_guarded(b, w, name->made_ns))
-            g_array_append_vals(ret, w, 1);
-    }
 }
 
 /* The name may be among those that the table has dropped, or that a restart has. */
@@ -266,7 +370,10 @@ int barrier_wait(struct barrier_request *r, void *caller)
     if (rc == 0 && may_unlock)
         rc = await_unlock(r, caller);
     if (removes)
-        rc = await_removal_of_locked_file(r, caller) ?: await_removal_of_name(r, caller);
+        rc = await_removal_of_locked_file(r, caller, request_name_hash(h))
+                 ?: await_removal_of_name(r, caller);
+    if (rc == 0 && removes && request_makes_name(h)) /* a rename may replace a file */
+        rc = await_removal_of_locked_file(r, caller, request_new_name_hash(h));
     pthread_mutex_unlock(&r->barrier->lock);
     return rc;
 }
@@ -277,6 +384,22 @@ bool barrier_may_guard_pages(const struct barrier_request *r)
     const bool may = held_locks_may_guard_pages(&r->barrier->held, r->h);
     pthread_mutex_unlock(&r->barrier->lock);
     return may;
+}
+
+static void note_grant(struct unlock_barrier *b, const struct fuse_in_header *h)
+{
+    struct open_file *f = writers_find_file(&b->writers, request_handle(h));
+
+    held_locks_add(&b->held, h);
+    b->has_locks = true;
+    if (!f || f->parent != NO_PROCESS)
+        return;
+    const uint32_t opener = f->opener;
+    pthread_mutex_unlock(&b->lock);
+    const uint32_t parent = lineage_parent(opener);
+    pthread_mutex_lock(&b->lock);
+    if ((f = writers_find_file(&b->writers, request_handle(h))))
+        f->parent = parent;
 }
 
 /* handle: that it has opened, or 0. */
@@ -295,10 +418,8 @@ static void note_success(const struct barrier_request *r, uint64_t handle)
     if (makes)
         lock_names_add(&b->names, h,
                        (struct lock_name){clock_mono_ns(), r->process, parent, handle});
-    if (request_takes_lock(h)) {
-        held_locks_add(&b->held, h);
-        b->has_locks = true;
-    }
+    if (request_takes_lock(h))
+        note_grant(b, h);
     pthread_mutex_unlock(&b->lock);
 }
 
@@ -339,7 +460,11 @@ static bool allows_mapping(const struct fuse_in_header *h)
 void barrier_note_open(const struct barrier_request *r, uint64_t ino, uint64_t handle)
 {
     struct unlock_barrier *b = r->barrier;
-    struct open_file f = {.handle = handle, .ino = ino, .opener = r->process, .closer = NO_PROCESS};
+    struct open_file f = {.handle = handle,
+                          .ino = ino,
+                          .opener = r->process,
+                          .parent = NO_PROCESS,
+                          .closer = NO_PROCESS};
 
     note_success(r, handle);
     if (allows_mapping(r->h))
@@ -433,7 +558,7 @@ static void flush_file(void *barrier, uint64_t ino)
 {
     const struct unlock_barrier *b = barrier;
 
-    (void)b->ops->store(b->mount, NULL, ino, 0);
+    (void)b->ops->store(b->mount, NULL, ino, 0, STORE_AHEAD);
 }
 
 struct unlock_barrier *barrier_create(const struct barrier_ops *ops, void *mount,

@@ -6,8 +6,12 @@
  * was changed since the grant by
  *
  * - the processes that have opened, closed or unlocked the locked file's descriptor, and their descendants;
+ * - processes that write through a descriptor which one of those has opened;
  * - processes that /proc hides;
- * - processes that have had an early reply (interrupt.h), because their closes no longer wait.
+ * - processes that have had an early reply (interrupt.h), because their closes no longer wait;
+ * - processes that are ending together with the one that closes the locked file.
+ *
+ * flock(1) may hold a lock for its parent, and release it by its exit. So a RELEASE also stores the parent's own writes.
  *
  * The end of a write lock also owes what was changed through mappings of the locked file.
  *
@@ -35,13 +39,20 @@ struct unlock_barrier;
 /* A file with more unstored bytes may take long to store. */
 #define BARRIER_UPLOAD_BYTES MIB(1)
 
+/* On a full disk, a file that is being rewritten stays buffered until it is complete (fs/data/rollback.h). */
+enum barrier_store {
+    STORE_AHEAD, /* such a rewrite may stay buffered */
+    STORE_PARTIAL, /* more may follow, so the old contents are kept, and restored if it does not fit */
+    STORE_FINAL, /* its writer has ended */
+};
+
 /* `caller` is that of barrier_wait, or NULL if no request waits. */
 struct barrier_ops {
     /* How many bytes of the file are buffered, at least 1; or 0 if all that was written before written_ns is stored. It
      * sends no request, and runs under the barrier's mutex. */
     uint64_t (*unstored)(void *mount, uint64_t ino, uint64_t written_ns);
     /* Returns when what is buffered now is stored or lost. handle: has written, and may be closed. 0 or -EINTR. */
-    int (*store)(void *mount, void *caller, uint64_t ino, uint64_t handle);
+    int (*store)(void *mount, void *caller, uint64_t ino, uint64_t handle, enum barrier_store how);
     /* Leaves a debt to the delegation of this file's locks; false: there is none. is_large: it is worth taking one.
      * `deferred` returns what that has; it runs under the mutex. Both may be NULL. */
     bool (*defer)(void *mount, uint64_t ino, const struct lock_debt *debt, bool is_large);
@@ -72,7 +83,7 @@ struct barrier_request {
     uint64_t began_ns; /* 0: it does not concern the barrier */
     uint32_t process;  /* or NO_PROCESS */
     bool has_locks;    /* the mount had, when it began */
-    bool is_abandoned; /* as in struct writer */
+    bool is_abandoned; /* it has had an early reply, or its process is ending */
     bool was_stored;   /* of a WRITE: its file had nothing buffered */
     struct lineage lineage;
 };

@@ -63,6 +63,7 @@ struct writer *writers_touch(struct writers *all, uint64_t ino, uint64_t handle,
         *w = (struct writer){.handle = handle,
                              .ino = ino,
                              .process = process,
+                             .opener = f ? f->opener : NO_PROCESS,
                              .opened_ns = f ? f->opened_ns : 0,
                              .link.data = w};
         g_hash_table_add(all->by_key, w);

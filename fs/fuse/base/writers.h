@@ -13,8 +13,11 @@
 struct open_file {
     uint64_t handle, ino;
     uint64_t opened_ns;
-    uint32_t opener, closer; /* the latter of its last FLUSH, or NO_PROCESS */
-    struct lineage lineage;  /* of the opener, if it is among `mappable` */
+    uint32_t opener;
+    uint32_t parent;        /* the opener's, as of the first lock; or NO_PROCESS */
+    uint32_t closer;        /* of its last FLUSH; or NO_PROCESS */
+    bool is_abandoned;      /* as in struct writer, of the opener */
+    struct lineage lineage; /* of the opener, if it is among `mappable` */
     GList link;
 };
 
@@ -22,7 +25,8 @@ struct open_file {
 struct writer {
     uint64_t handle, ino;
     uint32_t process;
-    bool is_abandoned;  /* its process has had an early reply */
+    uint32_t opener;    /* of the handle; or NO_PROCESS */
+    bool is_abandoned;  /* its process has had an early reply, or was seen to end */
     uint64_t opened_ns; /* of the handle; 0: before a restart */
     uint64_t first_ns;  /* when its first write began, since the file last had nothing buffered */
     uint64_t last_ns;   /* when its last one ended */

@@ -336,7 +336,8 @@ static int probe(const struct relay_call *c, uint64_t ino, uint64_t handle, uint
 }
 
 /* Probes the handles that c's state does not cover, if they have unstored writes; with `locks` also those with locks. */
-static int probe_all(const struct relay_call *c, uint64_t ino, bool locks, bool waits)
+static int probe_all(const struct relay_call *c, uint64_t ino, bool locks, bool waits,
+                     uint32_t flags)
 {
     g_autoptr(GArray) due = NULL;
     int r = 0;
@@ -351,7 +352,7 @@ static int probe_all(const struct relay_call *c, uint64_t ino, bool locks, bool 
         g_array_append_val(due, h->writer.handle);
     }
     for (guint i = 0; due && i < due->len && r >= 0; i++) {
-        r = probe(c, ino, g_array_index(due, uint64_t, i), GUEST_FLUSH_NO_CLOSE);
+        r = probe(c, ino, g_array_index(due, uint64_t, i), GUEST_FLUSH_NO_CLOSE | flags);
         if (r > 0 && waits)
             r = probe(c, ino, g_array_index(due, uint64_t, i), 0);
     }
@@ -364,12 +365,17 @@ int outcome_verify(const struct relay_call *c)
     const bool locks =
         c->has_state || c->head.opcode == FUSE_LOOKUP || guest_opens_file(c->head.opcode);
 
-    return c->leaves_doubt ? probe_all(c, c->ino, locks, false) : 0;
+    return c->leaves_doubt ? probe_all(c, c->ino, locks, false, 0) : 0;
 }
 
 int outcome_settle(const struct relay_call *c, uint64_t ino, bool waits)
 {
-    return probe_all(c, ino, false, waits);
+    return probe_all(c, ino, false, waits, 0);
+}
+
+int outcome_store(const struct relay_call *c, uint64_t ino)
+{
+    return probe_all(c, ino, false, true, GUEST_FLUSH_URGENT);
 }
 
 /* Only a state tells that a rewrite has ended by itself. */
@@ -403,16 +409,15 @@ void relay_unsynced_poll(struct relay_unsynced *u, struct client_cancel *cancel)
     pthread_mutex_unlock(&u->lock);
 }
 
-int relay_unsynced_store(struct relay_unsynced *u, uint64_t ino, struct client_cancel *cancel)
+void relay_unsynced_try_store(struct relay_unsynced *u, uint64_t ino, struct client_cancel *cancel)
 {
     struct relay_ask ask = {.cancel = cancel};
     struct relay_call c = {.u = u, .ask = &ask};
 
     pthread_mutex_lock(&u->lock);
     c.head.unique = FIRST_POLL | ++u->clock << 1;
-    const int r = outcome_settle(&c, ino, true);
+    (void)!outcome_settle(&c, ino, false);
     pthread_mutex_unlock(&u->lock);
-    return r;
 }
 
 /* Another writer of the file has the same buffer on the node, and will learn the outcome. */

@@ -10,8 +10,7 @@
 #include "fs/fuse/relay/unsynced_impl.h"
 
 #define CANCEL_POLL_MS 50
-#define SENT_MAX       16 /* half of a node's threads for one certificate */
-#define FLUSH_THREADS  (SENT_MAX / 2)
+#define FLUSH_THREADS  8 /* well below the node's threads for one certificate */
 
 /* 0 for BARRIER_TRANSACTIONS, for which the node waits (fs/guest/locks.c). No file counts as an upload, because its
  * data has crossed the guest's link already. */
@@ -36,19 +35,17 @@ static void watch_file(struct worker *w, uint64_t nodeid, uint64_t handle)
     pthread_mutex_unlock(&w->relay->lock);
 }
 
-/* --- a node has few threads for one guest, so the barrier sends few flushes, and one for each file --- */
+/* --- a node has few threads for one guest, so the barrier sends one flush of a file at a time --- */
 
 /* The lock is held. */
-static bool may_send(const struct relay *r, uint64_t ino)
+static bool is_being_sent(const struct relay *r, uint64_t ino)
 {
-    unsigned sent = 0;
-
     for (const GList *l = r->stores.head; l; l = l->next) {
         const struct relay_store *s = l->data;
-        if (s->sent_ns && (s->ino == ino || ++sent == SENT_MAX))
-            return false;
+        if (s->ino == ino && s->sent_ns)
+            return true;
     }
-    return true;
+    return false;
 }
 
 /* True: the caller has to send it. store_end must follow in any case. */
@@ -60,9 +57,9 @@ static bool store_begin(struct relay *r, struct relay_store *s)
     s->link.data = s;
     s->asked_ns = clock_mono_ns();
     g_queue_push_tail_link(&r->stores, &s->link);
-    while (waits && !s->is_done && !may_send(r, s->ino) && !relay_is_cancelled(s->cancel))
+    while (waits && !s->is_done && is_being_sent(r, s->ino) && !relay_is_cancelled(s->cancel))
         cond_wait_until(&r->stored, &r->lock, clock_deadline(CANCEL_POLL_MS));
-    if (!s->is_done && may_send(r, s->ino) && (waits || !r->ending))
+    if (!s->is_done && !is_being_sent(r, s->ino) && (waits || !r->ending))
         s->sent_ns = clock_mono_ns();
     pthread_mutex_unlock(&r->lock);
     return s->sent_ns != 0;
@@ -83,25 +80,25 @@ static bool store_end(struct relay *r, struct relay_store *s, bool has_flushed)
     return s->is_done;
 }
 
-static bool flush_for(struct worker *w, uint64_t ino)
+static bool flush_for(struct worker *w, uint64_t ino, enum barrier_store how)
 {
     struct relay_unsynced *u = w->relay->unsynced;
     struct relay_call c CLEANUP(relay_call_finish) = {0};
 
     pthread_mutex_lock(&u->lock);
     relay_call_init(&c, u, &w->ask);
-    const int r = outcome_settle(&c, ino, true);
+    const int r = how == STORE_FINAL ? outcome_settle(&c, ino, true) : outcome_store(&c, ino);
     pthread_mutex_unlock(&u->lock);
     return r != -ERR_CANCELED;
 }
 
-static int store_for(struct worker *w, uint64_t ino, uint64_t handle)
+static int store_for(struct worker *w, uint64_t ino, uint64_t handle, enum barrier_store how)
 {
     const uint64_t own_node = w->flush.nodeid, own_handle = w->flush.handle;
     struct relay_store s = {.ino = ino, .cancel = &w->cancel};
 
     watch_file(w, ino, handle);
-    const bool has_flushed = store_begin(w->relay, &s) && flush_for(w, ino);
+    const bool has_flushed = store_begin(w->relay, &s) && flush_for(w, ino, how);
     const bool is_stored = store_end(w->relay, &s, has_flushed);
     watch_file(w, own_node, own_handle);
     return is_stored ? 0 : -EINTR;
@@ -115,18 +112,18 @@ static void store_ahead(struct relay *r, uint64_t ino)
 
     if (client_cancel_init(&cancel) < 0)
         return;
-    const bool has_flushed =
-        store_begin(r, &s) && relay_unsynced_store(r->unsynced, ino, &cancel) == 0;
-    (void)store_end(r, &s, has_flushed);
+    if (store_begin(r, &s))
+        relay_unsynced_try_store(r->unsynced, ino, &cancel);
+    (void)store_end(r, &s, false);
     client_cancel_finish(&cancel);
 }
 
 /* --- the barrier --- */
 
-static int store(void *relay, void *worker, uint64_t ino, uint64_t handle)
+static int store(void *relay, void *worker, uint64_t ino, uint64_t handle, enum barrier_store how)
 {
     if (worker)
-        return store_for(worker, ino, handle);
+        return store_for(worker, ino, handle, how);
     store_ahead(relay, ino);
     return 0;
 }

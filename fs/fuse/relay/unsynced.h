@@ -37,8 +37,7 @@ NODISCARD int relay_unsynced_resume(struct relay_unsynced *u, struct relay_ask *
 /* Asks the node about the writes and rewrites that have been idle since the last call, so that a failover marks no
  * file that was stored long ago. Call it periodically. It waits for a node until `cancel` fires. */
 void relay_unsynced_poll(struct relay_unsynced *u, struct client_cancel *cancel);
-/* Has the node store the file's writes. It waits until `cancel` fires. */
-NODISCARD int relay_unsynced_store(struct relay_unsynced *u, uint64_t ino,
-                                   struct client_cancel *cancel);
+/* Has the node store the file's writes, unless that meets an outage. It waits for a node until `cancel` fires. */
+void relay_unsynced_try_store(struct relay_unsynced *u, uint64_t ino, struct client_cancel *cancel);
 /* Ends the marks that are due. Call it periodically; it sends no request. */
 void relay_unsynced_expire(struct relay_unsynced *u);

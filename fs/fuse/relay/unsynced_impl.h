@@ -133,6 +133,8 @@ NODISCARD int relay_call_send_own(const struct relay_call *parent, uint32_t opco
 NODISCARD int outcome_verify(const struct relay_call *c);
 /* Has the file's writes stored, or marks it. waits: also during an outage; that ends a rewrite. */
 NODISCARD int outcome_settle(const struct relay_call *c, uint64_t ino, bool waits);
+/* The same with waiting, but a rewrite goes on, or fails as a whole. */
+NODISCARD int outcome_store(const struct relay_call *c, uint64_t ino);
 void outcome_release(
     const struct relay_call *c); /* before a RELEASE is sent; it may release the lock */
 /* After such a request has succeeded. */

@@ -58,7 +58,7 @@ static void look_at(struct worker *w, GArray *due)
         .unmounting = r->ending};
     const enum verdict verdict = interrupt_judge(&wait);
 
-    if (verdict >= VERDICT_ABORT && w->kind != REQUEST_READS && !w->ask.waits)
+    if (verdict >= VERDICT_ABORT && !w->tell_ns && w->kind != REQUEST_READS && !w->ask.waits)
         barrier_note_abandoned(r->barrier, w->h->pid);
     if (verdict == VERDICT_WITHDRAW)
         withdrawal_try(&w->withdrawal);

@@ -27,6 +27,7 @@ static struct world {
     uint64_t buffered[FILES];
     bool hangs; /* each flush does */
     sem_t started_ahead;
+    enum barrier_store how; /* of the last flush */
     bool is_delegated, was_large;
     struct lock_debt deferred;
 } w;
@@ -42,6 +43,12 @@ char *caller_status(pid_t pid)
 {
     w.proc_reads++;
     return pid == HIDDEN ? NULL : g_strdup_printf("Name:\tx\nPPid:\t%u\n", w.parents[pid]);
+}
+
+enum caller_state caller_state(pid_t pid)
+{
+    w.proc_reads++;
+    return w.is_torn_down[pid] ? CALLER_KILLED : CALLER_LIVES;
 }
 
 bool caller_exists(pid_t process UNUSED)
@@ -66,13 +73,15 @@ static uint64_t unstored(void *mount UNUSED, uint64_t ino, uint64_t written_ns U
     return w.buffered[ino];
 }
 
-static int store(void *mount UNUSED, void *caller UNUSED, uint64_t ino, uint64_t handle)
+static int store(void *mount UNUSED, void *caller UNUSED, uint64_t ino, uint64_t handle UNUSED,
+                 enum barrier_store how)
 {
-    if (ino != BARRIER_TRANSACTIONS && !handle)
+    if (how == STORE_AHEAD)
         return sem_post(&w.started_ahead);
     if (w.hangs)
         return -EINTR;
     w.buffered[ino] = 0;
+    w.how = how;
     return 0;
 }
 
@@ -212,7 +221,7 @@ static void begin(void)
 {
     begin_after_restart();
     open_file(HOLDER, LOCK_FILE, O_WRONLY);
-    open_file(HOLDER, OUTPUT, O_WRONLY);
+    open_file(SHELL, OUTPUT, O_WRONLY);
 }
 
 static void write_under_lock(uint32_t pid)
@@ -282,6 +291,52 @@ TEST(a_stranger_counts_after_an_early_reply)
     write_under_lock(STRANGER);
     barrier_note_abandoned(w.barrier, STRANGER);
     assert_true(stores_output(lock(F_UNLCK)));
+}
+
+TEST(a_stranger_counts_if_it_is_killed_together_with_the_holder)
+{
+    for (unsigned killed = 0; killed < 4; killed++) {
+        write_under_lock(STRANGER);
+        w.is_torn_down[HOLDER] = killed & 1;
+        w.is_torn_down[STRANGER] = killed & 2;
+        assert_int_equal(stores_output(run(call_of(FUSE_FLUSH, HOLDER, LOCK_FILE))), killed == 3);
+    }
+}
+
+TEST(a_stranger_counts_if_it_writes_through_a_descriptor_that_the_holder_has_opened)
+{
+    begin();
+    open_file(HOLDER, OUTPUT, O_WRONLY);
+    T_OK(lock(F_WRLCK));
+    write_to(OUTPUT, STRANGER, 1);
+    assert_true(stores_output(lock(F_UNLCK)));
+}
+
+TEST(a_release_stores_what_the_holders_parent_has_written)
+{
+    write_under_lock(SHELL);
+    assert_true(stores_output(run(call_of(FUSE_RELEASE, 0, LOCK_FILE))));
+}
+
+TEST(the_close_of_an_flock_pays_before_its_release_unless_it_is_part_of_an_exit)
+{
+    for (unsigned exits = 0; exits <= 1; exits++) {
+        begin();
+        T_OK(flock_by(HOLDER, F_WRLCK));
+        write_to(OUTPUT, HOLDER, 1);
+        w.is_torn_down[HOLDER] = exits;
+        assert_int_equal(stores_output(run(call_of(FUSE_FLUSH, HOLDER, LOCK_FILE))), !exits);
+    }
+}
+
+TEST(only_the_rewrite_of_a_process_that_ends_counts_as_complete)
+{
+    for (unsigned exits = 0; exits <= 1; exits++) {
+        write_under_lock(HOLDER);
+        w.is_torn_down[HOLDER] = exits;
+        T_OK(run(call_of(FUSE_FLUSH, HOLDER, LOCK_FILE)));
+        assert_int_equal(w.how, exits ? STORE_FINAL : STORE_PARTIAL);
+    }
 }
 
 TEST(writes_before_the_grant_are_not_owed)
@@ -674,6 +729,13 @@ TEST(so_does_the_removal_of_a_file_with_a_deferred_debt)
     T_OK(lock(F_UNLCK));
     T_OK(name_call(FUSE_LOOKUP, STRANGER, "lock", ""));
     assert_true(stores_output(remove_name(STRANGER)));
+}
+
+TEST(so_does_a_rename_over_a_locked_file)
+{
+    write_under_lock(CHILD);
+    T_OK(name_call(FUSE_LOOKUP, HOLDER, "lock", ""));
+    assert_true(stores_output(name_call(FUSE_RENAME, HOLDER, "new", "lock")));
 }
 
 T_MAIN()
