@@ -176,9 +176,60 @@ TEST(nothing_is_gathered_without_a_lease)
 {
     struct pair w = log_begun();
     gather(&w);
+    T_OK(volume_fsync(w.f));
     fake_set_lease(w.a.client, FAKE_LEASE_LOST);
     put(w.f, "stored ", 0);
     assert_false(has_gathered(&w));
+    expect_order(&w);
+    pair_end(&w);
+}
+
+TEST(appends_join_those_that_an_outage_has_caught)
+{
+    struct pair w = log_begun();
+    const uint64_t size = gather(&w);
+    fake_set_lease(w.a.client, FAKE_LEASE_LOST);
+    put(w.f, "on ", 0);
+    assert_true(has_gathered(&w));
+    assert_int_equal(w.f->vn->last.size, size);
+    fake_set_lease(w.a.client, FAKE_LEASE_HELD);
+    expect_order(&w);
+    pair_end(&w);
+}
+
+static void append_here(void *pair)
+{
+    put(((struct pair *)pair)->f, "meanwhile ", 0);
+}
+
+TEST(they_join_no_more_once_a_flush_has_got_through)
+{
+    SKIP_WITH_WRITEBACK("it appends during a request");
+    struct pair w = log_begun();
+    gather(&w);
+    fake_set_lease(w.a.client, FAKE_LEASE_LOST);
+    fake_before_write(w.a.client, 1, append_here, &w);
+    T_OK(volume_flush(w.f));
+    assert_true(has_gathered(&w));
+    put(w.f, "stored", 0);
+    assert_false(has_gathered(&w));
+    expect_end(&w, "meanwhile stored");
+    pair_end(&w);
+}
+
+TEST(a_long_log_gathers_again_as_soon_as_an_outage_is_over)
+{
+    SKIP_WITH_WRITEBACK("the first appends go to the log");
+    const enum promises before = mounts_promises;
+    mounts_promises = PROMISE_READS;
+    struct pair w = log_begun();
+    mounts_promises = before;
+    fake_set_lease(w.a.client, FAKE_LEASE_LOST);
+    put(w.f, "stored ", 0);
+    fake_elect(w.k);
+    fake_set_lease(w.a.client, FAKE_LEASE_HELD);
+    put(w.f, "gathered ", 0);
+    assert_true(has_gathered(&w));
     expect_order(&w);
     pair_end(&w);
 }
