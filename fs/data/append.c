@@ -152,7 +152,7 @@ static enum buffering try_buffer(struct volume_file *f, const void *p, size_t n,
     struct vnode *vn = f->vn;
     pthread_mutex_lock(&vn->lock);
     const bool fits = may_buffer(f, n) && !volume_pin_has_expired(vn->v);
-    const bool buffered = fits && append_order_is_kept(vn);
+    const bool buffered = fits && append_order_admit(vn);
     if (buffered) {
         uint64_t before = vn->dirty.bytes;
         vnode_note_writer(vn);

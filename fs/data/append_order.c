@@ -8,6 +8,9 @@
  * The promise is kept in the vnode, because the cache entry is invalid during each flush, and may be evicted. It counts
  * while the mount is in contact with the leader. On a slow link the mount's own lease has gaps, but the leader's has none.
  *
+ * If contact ends while appends are unstored, nothing keeps them ahead any more. Later ones join them until a flush gets
+ * through: a change that overtakes these overtakes those, too, so stopping the program would not save the order.
+ *
  * The flushers work on one file at a time, and another mount waits for one lease only. So recalled files have threads of
  * their own, which exist only while there is work.
  */
@@ -19,7 +22,7 @@
 #define THREADS_MAX 16
 /* Longer than any change waits for a recall, and than the mount that has lost its compare needs for its next try. */
 #define RECALL_MS 2000
-/* After a promise or a lease was sought in vain, appends go without for so long. */
+/* After a promise or a lease was sought in vain, it is not sought or awaited for so long. */
 #define UNPROMISED_MS 1000
 #define UNLEASED_MS   10000
 /* With write-back, so many appends go to the log before a round trip for the promise is worth while. */
@@ -28,6 +31,12 @@
 static uint16_t shard_of(const struct vnode *vn)
 {
     return (uint16_t)ino_shard(vn->ino);
+}
+
+/* With vnode.lock held. */
+static bool has_appends(const struct vnode *vn)
+{
+    return vn->dirty.tail || vn->flushing.tail;
 }
 
 /* --- the promise ------------------------------------------------------------------------------ */
@@ -44,11 +53,15 @@ static bool has_promise(struct vnode *vn)
     return vn->order.is_promised;
 }
 
-bool append_order_is_kept(struct vnode *vn)
+bool append_order_admit(struct vnode *vn)
 {
-    if (clock_mono_ns() < vn->order.yields_until_ns || !has_promise(vn))
+    struct append_order *o = &vn->order;
+    if (clock_mono_ns() < o->yields_until_ns)
         return false;
-    return client_await_contact(vn->v->client, shard_of(vn), 0);
+    if (!client_await_contact(vn->v->client, shard_of(vn), 0))
+        return o->is_joinable && has_appends(vn);
+    o->is_joinable = has_promise(vn);
+    return o->is_joinable;
 }
 
 struct append_ask append_order_ask(struct vnode *vn)
@@ -60,6 +73,7 @@ void append_order_note_reply(struct vnode *vn, struct append_ask ask, const stru
 {
     const bool is_logged = volume_has_logged(vn->v, vn->ino);
     pthread_mutex_lock(&vn->lock);
+    vn->order.is_joinable = false;
     vn->order.logged = is_logged ? vn->order.logged + 1 : 0;
     vn->order.is_promised |= ask.recalls == vn->order.recalls &&
                              cache_lease_holds(vn->v->cache, ask.since, t->promise, 0);
@@ -100,27 +114,30 @@ static bool may_seek(struct vnode *vn)
     return may;
 }
 
-static bool pause_seeking(struct vnode *vn, unsigned ms)
+/* An idle mount has given its lease up. The next one takes no longer than an append, and costs no request. */
+static bool await_contact(struct vnode *vn)
 {
-    pthread_mutex_lock(&vn->lock);
-    vn->order.seeks_from_ns = clock_deadline(ms);
-    pthread_mutex_unlock(&vn->lock);
-    return false;
+    const bool waits = clock_mono_ns() >= vn->order.waits_from_ns;
+    const bool has_contact = client_await_contact(vn->v->client, shard_of(vn),
+                                                  waits ? clock_deadline(CALLBACK_LEASE_MS) : 0);
+    if (waits && !has_contact)
+        vn->order.waits_from_ns = clock_deadline(UNLEASED_MS);
+    return has_contact;
 }
 
-/* An idle mount has given its lease up. The next one takes no longer than an append, and costs no request. */
 bool append_order_seek(struct vnode *vn)
 {
-    if (!may_seek(vn))
+    if (!may_seek(vn) || !await_contact(vn))
         return false;
-    if (!client_await_contact(vn->v->client, shard_of(vn), clock_deadline(CALLBACK_LEASE_MS)))
-        return pause_seeking(vn, UNLEASED_MS);
     if (!is_promised(vn) && vnode_claim(vn) == 0) {
         if (!is_promised(vn))
             ask_for_promise(vn);
         vnode_release(vn);
     }
-    return is_promised(vn) || pause_seeking(vn, UNPROMISED_MS);
+    const bool has_found = is_promised(vn);
+    if (!has_found)
+        vn->order.seeks_from_ns = clock_deadline(UNPROMISED_MS);
+    return has_found;
 }
 
 /* --- recalls ---------------------------------------------------------------------------------- */
@@ -130,12 +147,6 @@ struct recalled {
     struct late_recall recall;
     uint64_t until_ns; /* then nobody waits for it any more */
 };
-
-/* With vnode.lock held. */
-static bool has_appends(const struct vnode *vn)
-{
-    return vn->dirty.tail || vn->flushing.tail;
-}
 
 /* What it does not store in time is left to the flushers. An error waits in the vnode for its handles. */
 static void store_recalled(struct recalled *r)

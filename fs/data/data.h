@@ -23,12 +23,14 @@
 
 /* Why appends may be buffered (append_order.c). With vnode.lock; times are those of clock_mono_ns. */
 struct append_order {
-    bool is_promised;          /* the inode is recalled before another mount changes it */
-    _Atomic unsigned recalls;  /* that may have been of it */
-    unsigned logged;           /* appends in a row that went to the write-back log */
-    uint64_t awaited_until_ns; /* other mounts may wait for the buffered ones */
-    uint64_t yields_until_ns;  /* none is buffered, so that their next try succeeds */
-    uint64_t seeks_from_ns;    /* no promise is sought earlier */
+    bool is_promised;               /* the inode is recalled before another mount changes it */
+    bool is_joinable;               /* one was buffered under that promise, and none stored since */
+    _Atomic unsigned recalls;       /* that may have been of it */
+    unsigned logged;                /* appends in a row that went to the write-back log */
+    uint64_t awaited_until_ns;      /* other mounts may wait for the buffered ones */
+    uint64_t yields_until_ns;       /* none is buffered, so that their next try succeeds */
+    _Atomic uint64_t seeks_from_ns; /* no promise is sought earlier */
+    _Atomic uint64_t waits_from_ns; /* no lease is awaited earlier */
 };
 
 /* An inode in use here: open, dirty, locked, or just being worked on. Only this layer changes its

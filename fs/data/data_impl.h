@@ -196,8 +196,9 @@ void block_recount(struct vnode *vn, struct inode *n, uint64_t version_before);
 NODISCARD int append_claimed(struct vnode *vn, const struct buffer *b);
 
 /* --- append_order.c --- */
-/* With vnode.lock held: whether an append that is buffered now is stored before another mount's next change. */
-bool append_order_is_kept(struct vnode *vn);
+/* With vnode.lock held. True: an append may be buffered now. No later change of another mount overtakes it, unless that
+ * overtakes earlier ones, too. */
+bool append_order_admit(struct vnode *vn);
 /* Tries to make that true, which may take a request and the flush slot. False: it has not succeeded. */
 bool append_order_seek(struct vnode *vn);
 /* Around a transaction that reads or writes the inode, to keep its promise. The second follows success and vnode_learn. */
