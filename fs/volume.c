@@ -156,6 +156,7 @@ void volume_free(struct volume *v)
     if (!v->snapshot)
         snapshot_pool_destroy(v->snapshots);
     change_unsubscribe(v->changes, vnodes_on_change, v);
+    append_order_finish(v);
     data_close_inherited(v);
     session_recovery_destroy(v->recovery);
     prefetcher_destroy(v->prefetcher);
@@ -171,6 +172,7 @@ struct volume *volume_new(const struct volume_options *o)
     struct volume *v = core_create(o, session_recovery_begin);
     v->recovery = session_recovery_create(v, v->recovers);
     v->data = data_create(o);
+    append_order_init(v);
     v->quota = quota_create();
     v->orphan = orphan_create();
     v->waiting = waiting_create();

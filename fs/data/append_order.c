@@ -16,7 +16,8 @@
  */
 #include "fs/data/data_impl.h"
 
-#include "cluster/base/thread.h"
+#include "cluster/base/clock.h"
+#include "cluster/base/task_pool.h"
 #include "cluster/client/lease.h"
 
 #define THREADS_MAX 16
@@ -142,63 +143,65 @@ bool append_order_seek(struct vnode *vn)
 
 /* --- recalls ---------------------------------------------------------------------------------- */
 
+/* What other mounts wait for of one file. */
 struct recalled {
-    struct vnode *vn; /* a reference */
-    struct late_recall recall;
+    fs_ino ino;
+    GArray *recalls;   /* struct late_recall */
     uint64_t until_ns; /* then nobody waits for it any more */
 };
 
-/* What it does not store in time is left to the flushers. An error waits in the vnode for its handles. */
-static void store_recalled(struct recalled *r)
+static void recalled_free(void *recalled)
 {
-    struct vnode *vn = r->vn;
-    if (clock_mono_ns() < r->until_ns && vnode_claim_until(vn, r->until_ns) == 0) {
-        pthread_mutex_lock(&vn->lock);
-        const bool is_due = has_appends(vn);
-        pthread_mutex_unlock(&vn->lock);
-        if (is_due)
-            (void)!vnode_flush(vn, FLUSH_MODIFY);
-        vnode_release(vn);
-    }
-    client_finish_recall(vn->v->client, r->recall);
-    vnode_put(vn);
+    struct recalled *r = recalled;
+    g_array_free(r->recalls, TRUE);
     g_free(r);
 }
 
-static void *recall_main(void *arg)
+/* What it does not store in time is left to the flushers. An error waits in the vnode for its handles. */
+static void store_appends(struct volume *v, fs_ino ino, uint64_t until_ns)
 {
-    struct volume *v = arg;
-    struct recalled *r;
-    pthread_mutex_lock(&v->lock);
-    while ((r = g_queue_pop_head(&v->data->recalled))) {
-        pthread_mutex_unlock(&v->lock);
-        store_recalled(r);
-        pthread_mutex_lock(&v->lock);
-    }
-    v->data->recall_threads--;
-    pthread_cond_broadcast(&v->data->recall_ended);
-    pthread_mutex_unlock(&v->lock);
-    return NULL;
+    struct vnode *vn CLEANUP(vnode_put) = vnode_find(v, ino);
+    if (!vn || clock_mono_ns() >= until_ns || vnode_claim_until(vn, until_ns))
+        return;
+    pthread_mutex_lock(&vn->lock);
+    const bool is_due = has_appends(vn);
+    pthread_mutex_unlock(&vn->lock);
+    if (is_due)
+        (void)!vnode_flush(vn, FLUSH_MODIFY);
+    vnode_release(vn);
 }
 
-/* Delays the recall that this thread is telling, if any, until the appends of vn are stored. */
-static void queue_recalled(struct vnode *vn)
+static void answer_recalls(void *volume, uint64_t ino)
 {
-    struct volume *v = vn->v;
-    struct data_state *d = v->data;
-    const struct recalled r = {vn, client_delay_recall(v->client), clock_deadline(RECALL_MS)};
+    struct volume *v = volume;
     pthread_mutex_lock(&v->lock);
-    if (!v->stopping && d->recall_threads < THREADS_MAX &&
-        thread_start_masked(NULL, recall_main, v) == 0)
-        d->recall_threads++;
-    const bool is_queued = !v->stopping && d->recall_threads > 0;
-    if (is_queued) {
-        vn->refs++;
-        g_queue_push_tail(&d->recalled, g_memdup2(&r, sizeof(r)));
-    }
+    struct recalled *r = g_hash_table_lookup(v->data->recalled, &ino);
+    g_hash_table_steal(v->data->recalled, &ino);
     pthread_mutex_unlock(&v->lock);
-    if (!is_queued) /* the flushers store them, and the delay ends with the lease */
-        vnode_mark_dirty(vn, true);
+    if (!r) /* the previous run has taken them along */
+        return;
+    store_appends(v, ino, r->until_ns);
+    for (guint i = 0; i < r->recalls->len; i++)
+        client_finish_recall(v->client, g_array_index(r->recalls, struct late_recall, i));
+    recalled_free(r);
+}
+
+/* Delays the recall that this thread is telling, if any, until the appends of the file are stored. If the pool has
+ * stopped, the flushers store them, and the delay ends with the lease. */
+static void queue_recalled(struct volume *v, fs_ino ino)
+{
+    const struct late_recall recall = client_delay_recall(v->client);
+    pthread_mutex_lock(&v->lock);
+    struct recalled *r = g_hash_table_lookup(v->data->recalled, &ino);
+    if (!r) {
+        r = g_new(struct recalled, 1);
+        *r = (struct recalled){.ino = ino, .recalls = g_array_new(FALSE, FALSE, sizeof(recall))};
+        g_hash_table_insert(v->data->recalled, &r->ino, r);
+    }
+    g_array_append_val(r->recalls, recall);
+    r->until_ns = clock_deadline(RECALL_MS);
+    pthread_mutex_unlock(&v->lock);
+    task_pool_push(v->data->recall_pool, ino);
 }
 
 /* is_named: another mount is about to change this very inode. Otherwise it is unknown which promises have ended. */
@@ -219,7 +222,7 @@ static void end_promise(struct vnode *vn, bool is_named)
         o->yields_until_ns = clock_deadline(RECALL_MS);
     pthread_mutex_unlock(&vn->lock);
     if (is_due)
-        queue_recalled(vn);
+        queue_recalled(vn->v, vn->ino);
 }
 
 void append_order_on_recall(struct volume *v, fs_ino ino)
@@ -235,10 +238,19 @@ void append_order_on_recall(struct volume *v, fs_ino ino)
         end_promise(all->pdata[i], false);
 }
 
+void append_order_init(struct volume *v)
+{
+    v->data->recalled = g_hash_table_new_full(ino_hash, g_int64_equal, NULL, recalled_free);
+    v->data->recall_pool = task_pool_create(THREADS_MAX, answer_recalls, v);
+}
+
 void append_order_stop(struct volume *v)
 {
-    pthread_mutex_lock(&v->lock);
-    while (v->data->recall_threads > 0)
-        pthread_cond_wait(&v->data->recall_ended, &v->lock);
-    pthread_mutex_unlock(&v->lock);
+    task_pool_stop(v->data->recall_pool);
+}
+
+void append_order_finish(struct volume *v)
+{
+    task_pool_destroy(v->data->recall_pool);
+    g_hash_table_destroy(v->data->recalled);
 }

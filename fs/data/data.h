@@ -309,7 +309,9 @@ int64_t file_append(struct volume_file *f, uint64_t session, const void *p, size
 NODISCARD int vnode_place_appended(struct vnode *vn);
 
 /* --- append_order.c --- */
-void append_order_stop(struct volume *v); /* waits for its threads; volume.stopping is set */
+void append_order_init(struct volume *v);
+void append_order_stop(struct volume *v); /* waits for its threads */
+void append_order_finish(struct volume *v);
 
 /* --- getattr.c --- */
 /* The inode with the size and times that its buffered writes give it. */

@@ -41,9 +41,8 @@ struct data_state {
     unsigned n_flushers;         /* volume.lock */
     pthread_cond_t flusher_wake; /* with volume.lock */
 
-    GQueue recalled;         /* volume.lock: files that other mounts wait for (append_order.c) */
-    unsigned recall_threads; /* volume.lock */
-    pthread_cond_t recall_ended; /* with volume.lock: one of those threads has */
+    GHashTable *recalled; /* volume.lock: files that other mounts wait for (append_order.c) */
+    struct task_pool *recall_pool; /* by inode: stores their appends */
 
     unsigned rollbacks;   /* atomic: vnodes whose old contents are saved */
     uint64_t rollback_ns; /* atomic: for so long at the most */

@@ -27,7 +27,6 @@ struct data_state *data_create(const struct volume_options *o)
         content_cache_create(o->writeback ? CONTENT_CACHE_WRITEBACK : CONTENT_CACHE_BYTES);
     d->write_window = write_window_create();
     pthread_cond_init(&d->flusher_wake, NULL);
-    pthread_cond_init(&d->recall_ended, NULL);
     return d;
 }
 
@@ -40,7 +39,6 @@ void data_destroy(struct data_state *d)
     content_cache_destroy(d->content_cache);
     write_window_destroy(d->write_window);
     pthread_cond_destroy(&d->flusher_wake);
-    pthread_cond_destroy(&d->recall_ended);
     g_free(d);
 }
 
