@@ -11,6 +11,9 @@ kcache_lib = static_library('kcache', kcache_sources,
   include_directories: root, implicit_include_directories: false, dependencies: base_dep)
 on_fake_volume = {'needs': [declare_dependency(sources: 'kcache/fake_volume.c', link_with: kcache_lib), fs_dep]}
 on_fake_kernel = {'needs': [declare_dependency(sources: 'kcache/fake_kernel.c', link_with: kcache_lib), fake_cluster_dep]}
+on_barrier = {'threads': true, 'sources': ['fuse/base/unlock_barrier.c', 'fuse/base/held_locks.c',
+  'fuse/base/barrier_debts.c', 'fuse/base/lineage.c', 'fuse/base/lock_names.c', 'fuse/base/writers.c'],
+  'needs': [declare_dependency(link_args: '-Wl,--wrap=clock_mono_ns')]}
 foreach path, t : {
   'caller': {'sources': ['fuse/base/caller.c'], 'needs': [declare_dependency(link_args: '-Wl,--wrap=fopen64')]},
   'channel': {'sources': ['fuse/channel.c', 'fuse/status/op_stats.c', 'statx.c'], 'needs': [http_dep]},
@@ -25,9 +28,8 @@ foreach path, t : {
   'snapdir/snapdir_nodes': {'sources': ['fuse/snapdir/snapdir_nodes.c']},
   'slots': {'sources': ['fuse/base/slots.c', 'fuse/base/held_locks.c', 'fuse/base/caller.c', 'fuse/base/interrupt.c']},
   'specs': {'sources': ['fuse/specs.c', 'fuse/synthetic.c'], 'needs': [fake_cluster_dep, fuse]},
-  'unlock_barrier': {'threads': true, 'sources': ['fuse/base/unlock_barrier.c', 'fuse/base/held_locks.c',
-    'fuse/base/barrier_debts.c', 'fuse/base/lineage.c', 'fuse/base/lock_names.c', 'fuse/base/writers.c'],
-    'needs': [declare_dependency(link_args: '-Wl,--wrap=clock_mono_ns')]},
+  'unlock_barrier': on_barrier,
+  'lock_names': on_barrier,
   'relay/relay': {'threads': true, 'sources': [
     'fuse/relay/failover.c', 'fuse/relay/handover.c', 'fuse/relay/kernel.c', 'fuse/relay/names.c', 'fuse/relay/unsynced.c',
     'fuse/relay/handles.c', 'fuse/relay/outcome.c', 'fuse/relay/renames.c', 'fuse/relay/reopen.c', 'schema/siphash.c',
