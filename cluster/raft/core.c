@@ -201,7 +201,7 @@ void raft_become_pre_candidate(struct raft *r)
 
 void raft_become_candidate(struct raft *r)
 {
-    set_term(r, r->hard.term + 1, r->id);
+    set_term(r, raft_next_term(r), r->id);
     become(r, RAFT_CANDIDATE, RAFT_NONE);
 }
 

@@ -164,6 +164,7 @@ struct raft {
     bool rewound;            /* rewind.c: suspect, or else bound by the floor */
     struct raft_floor floor; /* all 0: none */
     struct led led;
+    bool skips_terms;
 
     GArray *out;        /* struct raft_msg: for the next ready */
     GArray *snap_needs; /* raft_id */
@@ -307,6 +308,7 @@ void raft_handle_repair(struct raft *r, const struct raft_msg *m);
 void raft_handle_repair_resp(struct raft *r, const struct raft_msg *m);
 
 /* rewind.c */
+raft_term raft_next_term(struct raft *r);
 void raft_rewind_step_down(struct raft *r); /* it is about to end its leadership */
 bool raft_reaches_floor(const struct raft *r, raft_index index, raft_term term); /* a log's end */
 void raft_rewind_check(struct raft *r); /* the durable log may have come to the floor */

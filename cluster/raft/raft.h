@@ -403,6 +403,9 @@ void raft_set_disk_patience(struct raft *r, unsigned ticks);
 /* Others had better lead: stands for election two more time-outs later, so only if none of them
  * does. */
 void raft_hold_back(struct raft *r, bool hold_back);
+/* It may have gone back in time without knowing: stands for a term that is far ahead, and random
+ * (rewind.c). At first it does not. */
+void raft_skip_terms(struct raft *r, bool skips);
 /* A thrifty leader gives small entries to the members that it does not need for a majority up to a tick
  * later, and many at once (thrift.c). At first it is not. */
 void raft_be_thrifty(struct raft *r, bool thrifty);

@@ -21,8 +21,26 @@
  *
  * The floor is not stored. The host keeps its mark until the replica's own durable log says as much
  * as the floor did, and a restart before that begins again as a suspect.
+ *
+ * A majority may go back, and elect a leader before anybody tells it. The next term may have had a
+ * leader in the lost time. Different entries would then have the same index and term, and replicas
+ * would differ without noticing. So a candidate that cannot rule this out skips many terms.
  */
 #include "cluster/raft/core.h"
+
+#define SKIPPED_TERMS_MIN 1000 /* and up to ten times as many */
+
+void raft_skip_terms(struct raft *r, bool skips)
+{
+    r->skips_terms = skips;
+}
+
+raft_term raft_next_term(struct raft *r)
+{
+    if (!r->skips_terms)
+        return r->hard.term + 1;
+    return r->hard.term + SKIPPED_TERMS_MIN + rng_below(r->rng, 9 * SKIPPED_TERMS_MIN);
+}
 
 void raft_rewind_step_down(struct raft *r)
 {

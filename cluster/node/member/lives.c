@@ -4,6 +4,7 @@
 #include "cluster/node/link/peer.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/member/membership.h"
+#include "cluster/node/replica/group.h"
 #include "cluster/node/replica/rewound.h"
 
 #define MAGIC      "RFSLIVE" VERSION
@@ -13,7 +14,7 @@
 
 #define OWN_MAX     64              /* a peer that has missed more starts can show nothing */
 #define HEARD_MAX   (2 * NODES_MAX) /* members and guests */
-#define FILE_MAX    KIB(8)
+#define FILE_MAX    KIB(16)
 #define AWAIT_TICKS TICKS(2000)  /* by so much a dead node delays the first election */
 #define SAVE_TICKS  TICKS(10000) /* between two writes for nothing but higher counts */
 
@@ -33,6 +34,19 @@ struct heard {
     bool is_unsaved;
 };
 
+/* In `term`, this entry was known to be committed. */
+struct commit {
+    uint32_t gid;
+    raft_term term;
+    raft_index index;
+    raft_term index_term;
+};
+
+struct commits {
+    unsigned n;
+    struct commit all[GROUPS_MAX + 1];
+};
+
 struct lives {
     struct node *node;
     struct life own[OWN_MAX]; /* the last one is the present one */
@@ -40,7 +54,9 @@ struct lives {
     struct heard heard[HEARD_MAX];
     unsigned n_heard;
     struct rewound_marks marks;
+    struct commits commits;
 
+    bool noticed_late;
     bool has_lived;      /* the start found the file */
     uint64_t saved_life; /* the last own one in the file */
     uint64_t saved_at;   /* tick */
@@ -55,7 +71,7 @@ struct lives {
     uint64_t saving_life; /* 0: there is none */
 };
 
-_Static_assert(MAGIC_LEN + 17 + OWN_MAX * 16 + HEARD_MAX * 28 + (GROUPS_MAX + 1) * 4 <= FILE_MAX,
+_Static_assert(MAGIC_LEN + 21 + OWN_MAX * 16 + HEARD_MAX * 28 + (GROUPS_MAX + 1) * 32 <= FILE_MAX,
                "the file can be read");
 
 static struct life *present(struct lives *l)
@@ -69,6 +85,39 @@ static struct heard *heard_of(struct lives *l, uint32_t node)
         if (l->heard[i].node == node)
             return &l->heard[i];
     return NULL;
+}
+
+/* --- commits ---------------------------------------------------------------------------------- */
+
+static struct commit commit_of(const struct lives *l, uint32_t gid)
+{
+    for (unsigned i = 0; i < l->commits.n; i++)
+        if (l->commits.all[i].gid == gid)
+            return l->commits.all[i];
+    return (struct commit){.gid = gid};
+}
+
+/* A replica that has had no leader yet knows less than the file. */
+static void note_commits(struct lives *l)
+{
+    const GPtrArray *groups = l->node->groups;
+    struct commits now = {0};
+    while (now.n < MIN(groups->len, ARRAY_LEN(now.all))) {
+        const struct group *g = g_ptr_array_index(groups, now.n);
+        struct commit c = commit_of(l, g->gid);
+        struct raft_status s;
+        raft_get_status(g->raft, &s);
+        if (s.commit > c.index)
+            c = (struct commit){g->gid, s.term, s.commit, raft_term_at(g->raft, s.commit)};
+        now.all[now.n++] = c;
+    }
+    l->commits = now;
+}
+
+void lives_recall_commit(struct group *g)
+{
+    const struct commit c = commit_of(g->node->lives, g->gid);
+    raft_learn_commit(g->raft, c.term, c.index, c.index_term);
 }
 
 /* --- the file's bytes ------------------------------------------------------------------------- */
@@ -101,6 +150,13 @@ static void encode(const struct lives *l, struct enc *e)
     enc_u32(e, l->marks.n);
     for (unsigned i = 0; i < l->marks.n; i++)
         enc_u32(e, l->marks.gids[i]);
+    enc_u32(e, l->commits.n);
+    for (const struct commit *c = l->commits.all; c < l->commits.all + l->commits.n; c++) {
+        enc_u32(e, c->gid);
+        enc_u64(e, c->term);
+        enc_u64(e, c->index);
+        enc_u64(e, c->index_term);
+    }
     enc_u32(e, crc32c(0, e->p, e->n));
 }
 
@@ -132,6 +188,13 @@ static int decode(struct lives *l, struct bytes in)
     l->marks.n = get_length(&d, ARRAY_LEN(l->marks.gids));
     for (unsigned i = 0; i < l->marks.n; i++)
         l->marks.gids[i] = dec_u32(&d);
+    l->commits.n = get_length(&d, ARRAY_LEN(l->commits.all));
+    for (struct commit *c = l->commits.all; c < l->commits.all + l->commits.n; c++) {
+        c->gid = dec_u32(&d);
+        c->term = dec_u64(&d);
+        c->index = dec_u64(&d);
+        c->index_term = dec_u64(&d);
+    }
     return dec_done(&d) ? 0 : -ERR_CORRUPT;
 }
 
@@ -231,6 +294,7 @@ static void save(struct lives *l)
             l->heard[i] = l->heard[--l->n_heard];
     }
     present(l)->count = wal_count(n->wal);
+    note_commits(l);
     l->is_urgent = false;
     l->saved_at = n->now;
     l->saving_life = present(l)->id;
@@ -345,7 +409,7 @@ int lives_load(struct node *n, bool is_log_lost, struct errmsg *msg)
     if (err == -ERR_FORMAT)
         return errmsg_set(msg, err, "%s has a later format: run the newer raftfsd", l->path);
     if (err == -ERR_CORRUPT)
-        l->n_own = l->n_heard = l->marks.n = 0;
+        l->n_own = l->n_heard = l->marks.n = l->commits.n = 0;
     else if (err < 0)
         return errmsg_set(msg, err, "read %s: %s; if that lasts, empty the file", l->path,
                           err_text(err));
@@ -379,10 +443,28 @@ void lives_finish(struct node *n)
 
 /* --- peers ------------------------------------------------------------------------------------ */
 
+bool lives_miss_peer(const struct node *n)
+{
+    for (unsigned i = 0; n->lives->has_lived && i < n->n_peers; i++)
+        if (n->peers[i]->started == 0)
+            return true;
+    return false;
+}
+
 bool lives_await_peers(const struct node *n)
 {
-    for (unsigned i = 0; n->lives->has_lived && n->now < AWAIT_TICKS && i < n->n_peers; i++)
-        if (n->peers[i]->started == 0)
+    return n->now < AWAIT_TICKS && lives_miss_peer(n);
+}
+
+bool lives_noticed_late(const struct node *n)
+{
+    return n->lives->noticed_late;
+}
+
+static bool has_had_leader(const struct node *n)
+{
+    for (guint i = 0; i < n->groups->len; i++)
+        if (((const struct group *)g_ptr_array_index(n->groups, i))->leader_seen)
             return true;
     return false;
 }
@@ -413,10 +495,19 @@ void lives_hear(struct conn *c, struct bytes software)
         return;
     at += strlen(HEARD_WORD);
     const uint64_t incarnation = take_number(&at), life = take_number(&at);
-    if (incarnation == n->config.incarnation &&
-        is_lost(n->lives, (struct life){life, take_number(&at)}))
-        went_back(n->lives, life,
-                  arena_printf(&n->scratch, "n%u has seen this node further ahead", c->peer->id));
+    if (incarnation != n->config.incarnation ||
+        !is_lost(n->lives, (struct life){life, take_number(&at)}))
+        return;
+    /* A process that was resumed with its memory had its leaders before it went back. */
+    if (life != present(n->lives)->id && has_had_leader(n)) {
+        n->lives->noticed_late = true;
+        node_log(
+            n, LOG_ERROR,
+            "served-old: this node has served old data; synced writes that n%u had may be lost",
+            c->peer->id);
+    }
+    went_back(n->lives, life,
+              arena_printf(&n->scratch, "n%u has seen this node further ahead", c->peer->id));
 }
 
 int serve_life(struct conn *c, uint64_t id, struct bytes body)

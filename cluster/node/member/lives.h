@@ -15,11 +15,16 @@
  * For the same reason a peer keeps its evidence until the node has stored the verdict. The verdict
  * also begins a life far beyond all lost ones. So a peer that comes late causes no second alarm.
  *
+ * Nodes that went back may have served before they met one that knows. That node must not let their
+ * leader overwrite its log, but stop as diverged (quarantine.h). So with its evidence it stores how far
+ * each of its logs is committed, which a start could otherwise tell only from the stores' last flushes.
+ *
  * File <data_dir>/lives, written beside and renamed, on other threads than the node's and the log's:
  *   magic "RFSLIVE", version '1';
  *   u32 n, n times (u64 life, u64 count)                              its own, oldest first
  *   u32 n, n times (u32 node, u64 incarnation, u64 life, u64 count)   what it has heard
  *   u8 all, u32 n, n times u32 gid                                    struct rewound_marks
+ *   u32 n, n times (u32 gid, u64 term, u64 index, u64 its term)       what is committed
  *   u32 crc32c of all before it. Little-endian.
  */
 #pragma once
@@ -41,9 +46,15 @@ void lives_house(struct node *n);
 /* Begins to store what is not stored. False: that is done, or has failed. */
 bool lives_flush(struct node *n);
 
-/* The node has just been started again, and a member that may know more of it has not linked yet. Nodes
- * that were restored together would else elect a leader in the moment before that link. */
+/* The node was started again, and a member that may know more of it has not linked since. */
+bool lives_miss_peer(const struct node *n);
+/* The same, just after the start. Nodes that were restored together would else elect a leader in the
+ * moment before that link. */
 bool lives_await_peers(const struct node *n);
+/* Tells the replica's core what was known to be committed in earlier lives. */
+void lives_recall_commit(struct group *g);
+/* Has the node had a leader in this life before it learned that it had gone back? */
+bool lives_noticed_late(const struct node *n);
 
 struct rewound_marks *lives_marks(const struct node *n);
 void lives_marks_changed(struct node *n);

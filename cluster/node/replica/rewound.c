@@ -304,6 +304,8 @@ uint32_t rewound_counters(struct node *n, struct counter *ret, uint32_t count, u
     }
     if (suspects + awaited.n > 0 && count < max)
         ret[count++] = (struct counter){bytes_str("went_back"), MAX(suspects, 1)};
+    if (lives_noticed_late(n) && count < max)
+        ret[count++] = (struct counter){bytes_str("served_old"), 1};
     for (unsigned i = 0; i < awaited.n && count < max; i++)
         ret[count++] =
             (struct counter){bytes_str(arena_printf(&n->scratch, "awaits_n%u", awaited.ids[i])), 1};

@@ -28,8 +28,9 @@ bool rewound_opens(struct node *n, uint32_t gid);
 /* Removes the marks that are no longer needed. */
 void rewound_tick(struct node *n);
 
-/* Appends the status counters "went_back" (replicas that count for no majority) and "awaits_nID" to
- * the `count` in `ret`, up to `max`, and returns the new count. Their names are in n->scratch. */
+/* Appends the status counters "went_back" (replicas that count for no majority), "served_old"
+ * (lives_noticed_late) and "awaits_nID" to the `count` in `ret`, up to `max`, and returns the new count.
+ * Their names are in n->scratch. */
 uint32_t rewound_counters(struct node *n, struct counter *ret, uint32_t count, uint32_t max);
 
 int serve_log_end_ask(struct conn *c, uint64_t id, struct bytes body);

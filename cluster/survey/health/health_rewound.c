@@ -28,6 +28,11 @@ static unsigned list_awaited(const struct status_node *n, uint32_t ret[NODES_MAX
 void health_rewound(const struct status_node *n, GArray *ret)
 {
     uint32_t awaited[NODES_MAX];
+    if (n->reply && status_counter(n->reply, "served_old", 0) > 0)
+        findings_add(ret, HEALTH_DEGRADED, "served-old", n->node,
+                     "n%u served from an old copy of its data before that was noticed, so synced "
+                     "writes may be lost; see raftfs-troubleshooting(7), then restart n%u",
+                     n->node, n->node);
     if (!node_went_back(n))
         return;
     const unsigned count = list_awaited(n, awaited);
