@@ -82,6 +82,7 @@ static void write_in_block(struct buffer *b, const uint8_t *p, uint32_t n, uint6
 
 void buffer_write(struct buffer *b, const void *p, size_t n, uint64_t off)
 {
+    b->only_awaited_pages = false;
     const uint8_t *from = p;
     if (!b->extents)
         b->extents = g_array_new(FALSE, FALSE, sizeof(struct extent));
@@ -196,7 +197,7 @@ void buffer_add_waiter(struct buffer *b, struct write_waiter *w)
 void buffer_remove_waiter(struct buffer *b, struct write_waiter *w)
 {
     while (b->waiters && g_ptr_array_remove_fast(b->waiters, w))
-        ;
+        b->only_awaited_pages = false;
 }
 
 bool buffer_end_waiters(struct buffer *b, int error)

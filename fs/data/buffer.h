@@ -28,6 +28,7 @@ struct buffer {
     bool tail;       /* appended: offsets count from the file's end, wherever that will be */
     bool plain;      /* somebody unprivileged wrote some of it: suid and sgid go */
     bool acknowledged; /* a program was told that some of it is written */
+    bool only_awaited_pages; /* it holds only pages of mappings, whose WRITEs are still unanswered */
     bool touch;      /* the file's change time is to be set */
     bool indivisible; /* it holds a write that several transactions could tear */
     GPtrArray *waiters; /* struct write_waiter, borrowed; they move with the data. NULL: none */

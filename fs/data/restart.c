@@ -9,6 +9,12 @@
 
 /* --- saving --- */
 
+/* The next process serves an unanswered WRITE again. */
+static bool is_lost_in_a_crash(const struct buffer *b)
+{
+    return buffer_count(b) && !b->only_awaited_pages;
+}
+
 void vnode_save(const struct vnode *vn)
 {
     if (!vn->record)
@@ -26,7 +32,7 @@ void vnode_save(const struct vnode *vn)
     r->written = vn->written_ns != 0;
     /* This flag is saved last, because it stands for the error of a failed flush until that is
      * saved. */
-    r->buffered = buffer_count(&vn->dirty) || buffer_count(&vn->flushing);
+    r->buffered = is_lost_in_a_crash(&vn->dirty) || is_lost_in_a_crash(&vn->flushing);
 }
 
 void vnode_save_rollback(struct vnode *vn)

@@ -98,8 +98,10 @@ static int buffer_up(struct volume_file *f, const void *p, size_t n, uint64_t of
         return first;
     }
     uint64_t before = vn->dirty.bytes;
+    const bool had_only_pages = buffer_count(&vn->dirty) == 0 || vn->dirty.only_awaited_pages;
     vnode_note_writer(vn);
     buffer_write(&vn->dirty, p, n, off);
+    vn->dirty.only_awaited_pages = had_only_pages && w && !bypasses;
     vn->dirty.plain |= plain;
     vn->dirty.acknowledged |= !bypasses;
     vn->dirty.indivisible |= bypasses && write_is_indivisible(off, n);
@@ -199,6 +201,7 @@ int file_end_write(struct volume_file *f, struct write_waiter *w, bool waits)
     if (w->pending) {
         buffer_remove_waiter(&vn->dirty, w);
         buffer_remove_waiter(&vn->flushing, w);
+        vnode_save(vn);
     }
     pthread_mutex_unlock(&vn->lock);
     return w->error ? w->error : rc;
