@@ -132,9 +132,10 @@ for test in tests:
     in_child(test)
 END
 
+# As before Linux 6.18, they evict a removed file only by the names that they know.
 mount_blind() { # DIR CERTIFICATE
     mkdir "$1" && mounts="$mounts $T/$1"
-    unshare --pid --fork --kill-child setpriv --bounding-set -all,+sys_admin \
+    RAFTFS_NO_PRUNE=1 unshare --pid --fork --kill-child setpriv --bounding-set -all,+sys_admin \
         raftfs -f -o conf="$T/cluster/$2.conf" "$T/$1" 2>"$1.log" &
     kill_at_end $!
     wait_for 60 is_mounted "$T/$1" || fail "mount $1"
