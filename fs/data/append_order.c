@@ -9,7 +9,7 @@
  * while the mount is in contact with the leader. On a slow link the mount's own lease has gaps, but the leader's has none.
  *
  * If contact ends while appends are unstored, nothing keeps them ahead any more. Later ones join them until a flush gets
- * through: a change that overtakes these overtakes those, too, so stopping the program would not save the order.
+ * through. The order is at risk already, and a logger would otherwise stop its service for the whole outage.
  *
  * The flushers work on one file at a time, and another mount waits for one lease only. So recalled files have threads of
  * their own, which exist only while there is work.

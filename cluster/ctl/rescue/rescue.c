@@ -19,8 +19,9 @@
 #include "cluster/store/wal/inspect.h"
 #include "cluster/store/wal/salvage.h"
 
-/* No lost leader had a term so far ahead of those that this node has heard of. */
-#define TERMS_AHEAD (UINT64_C(1) << 20)
+/* No lost leader had a term so far ahead of those that this node has heard of, although elections without
+ * it may each have skipped thousands (raft_skip_terms). */
+#define TERMS_AHEAD (UINT64_C(1) << 24)
 
 /* Where files have the next mount number (fs/schema/schema.h), from which inode numbers are made. Mounts may
  * have taken some that this node has not heard of, while it has files that they made. */
