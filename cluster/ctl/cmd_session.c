@@ -89,7 +89,8 @@ static const struct session_seen *find(const struct session_list *s, const char 
         found = find_timed_out(s, 0, which);
     if (!found && is_sessionless(s, which))
         (void)ctl_error("session evict: %s is a guest or a read-only mount, and has no session; "
-                        "lock it out with " LOCK_OUT,
+                        "lock it out with " LOCK_OUT ". A guest's locks belong to the session that "
+                        "its node has for all its guests; raftfsctl session list shows its id",
                         which);
     else if (!found)
         (void)ctl_error("session evict: no session is called %s; raftfsctl session list shows the "

@@ -25,7 +25,8 @@ struct own_mount {
     void (*count_lookup)(void *ctx, uint64_t ino);
     void *ctx;
 };
-void own_open_attach(struct own_mount mount); /* before the first request; the pointers are borrowed */
+void own_open_attach(
+    struct own_mount mount); /* before the first request; the pointers are borrowed */
 
 /* The fields are private. */
 struct own_open {
@@ -38,7 +39,8 @@ struct own_open {
 /* Opens a regular file that a program has open. Both wait for workers, without a limit: call inval_process_isolate
  * first. The open also waits for changes in the root directory. After a success the same thread must close. */
 NODISCARD bool own_open(struct own_open *o, uint64_t ino);
-bool own_close(struct own_open *o); /* true: its FLUSH came, so the kernel has written back the file's pages */
+bool own_close(
+    struct own_open *o); /* true: its FLUSH came, so the kernel has written back the file's pages */
 
 /* Before each request is served. True: it was this module's, and is answered. */
 NODISCARD bool own_open_answer(const struct fuse_in_header *h);
