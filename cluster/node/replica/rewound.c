@@ -12,6 +12,10 @@
 #include "cluster/node/replica/damage.h"
 #include "cluster/node/replica/table.h"
 
+/* More terms than a node that does not answer can be ahead, even after a hundred elections that skipped
+ * some (raft_skip_terms). Should it return, its log neither passes for the new one nor wins against it. */
+#define ABSENT_TERMS_MAX (UINT64_C(1) << 20)
+
 /* What a node has of a group. All zero if it has no replica. */
 struct log_end {
     uint32_t node;
@@ -174,6 +178,8 @@ static struct raft_floor weigh_answers(struct group *g)
     }
     await(g, newest->conf.voters, newest->conf.n_voters);
     await(g, newest->conf.outgoing, newest->conf.n_outgoing);
+    if (g->log_poll->awaited.n > 0)
+        term += ABSENT_TERMS_MAX;
     return (struct raft_floor){term, best->last, best->last_term};
 }
 
@@ -309,5 +315,9 @@ uint32_t rewound_counters(struct node *n, struct counter *ret, uint32_t count, u
     for (unsigned i = 0; i < awaited.n && count < max; i++)
         ret[count++] =
             (struct counter){bytes_str(arena_printf(&n->scratch, "awaits_n%u", awaited.ids[i])), 1};
+    for (unsigned i = 0; i < n->config.n_vote_without && count < max; i++)
+        ret[count++] = (struct counter){
+            bytes_str(arena_printf(&n->scratch, "votes_without_n%u", n->config.vote_without[i])),
+            1};
     return count;
 }

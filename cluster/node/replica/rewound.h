@@ -14,7 +14,8 @@
  *   - the nodes that hold the group according to group 0, which therefore recovers first.
  *
  * node_config.vote_without names nodes for which it does not wait. Only a log that can be elected sets
- * the floor, so entries that no voter has any more are lost, even if a learner has them.
+ * the floor, so entries that no voter has any more are lost, even if a learner has them. The new
+ * history begins in a far later term, so such a node that returns stops as diverged, or is overwritten.
  */
 #pragma once
 
@@ -29,8 +30,8 @@ bool rewound_opens(struct node *n, uint32_t gid);
 void rewound_tick(struct node *n);
 
 /* Appends the status counters "went_back" (replicas that count for no majority), "served_old"
- * (lives_noticed_late) and "awaits_nID" to the `count` in `ret`, up to `max`, and returns the new count.
- * Their names are in n->scratch. */
+ * (lives_noticed_late), "awaits_nID" and "votes_without_nID" to the `count` in `ret`, up to `max`, and
+ * returns the new count. Their names are in n->scratch. */
 uint32_t rewound_counters(struct node *n, struct counter *ret, uint32_t count, uint32_t max);
 
 int serve_log_end_ask(struct conn *c, uint64_t id, struct bytes body);
