@@ -36,14 +36,20 @@ static void head_text(const struct survey *s, GString *out)
         unsigned up = 0, lost = s->n == 2 && s->n_suspect == 1 ? 0 : s->n_suspect;
         for (unsigned i = 0; i < s->n; i++)
             up += s->seen[i].answer->error == 0;
+        if (has_node_that_went_back(s)) {
+            g_string_append_printf(
+                out,
+                "NO LEADER: %u of %u nodes answer, but a node that has gone back "
+                "in time does not count; see raftfsctl health\n",
+                up, s->n);
+            return;
+        }
         g_string_append_printf(out, "NO LEADER: %u of %u nodes answer%s\n", up, s->n,
                                (up - lost) * 2 > s->n
                                    ? "; an election should end this in a few seconds"
                                    : ", a quorum needs more than half");
         const bool all_answer = up == s->n;
-        if (has_node_that_went_back(s))
-            g_string_append(out, "a node has gone back in time: see raftfsctl health\n");
-        else if (lost > 0)
+        if (lost > 0)
             g_string_append_printf(
                 out, "%u of them %s damaged and cannot vote before %s repaired; %s\n", s->n_suspect,
                 s->n_suspect == 1 ? "is" : "are", s->n_suspect == 1 ? "it is" : "they are",

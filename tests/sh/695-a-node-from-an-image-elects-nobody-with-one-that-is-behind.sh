@@ -23,6 +23,9 @@ node_start 2
 wait_for 30 health_says "n1 has gone back in time.* waits for n3,.*--vote-without=n3" || fail "health: $(cat said)"
 same "$(head -n 1 said)" "not serving" "the verdict"
 same "$(ctl --timeout 3 health --json | jq '.findings[] | select(.kind == "went-back").node')" 1 "the finding's node"
+ctl --timeout 3 status >said
+grep -q "NO LEADER: 2 of 3 nodes answer, but a node that has gone back in time" said &&
+    grep -q "n1 has gone back in time in group" said && ! grep -q damaged said || fail "status: $(cat said)"
 
 say "n1 remembers that, though n2 now knows its new life"
 wait_for 30 knows_more_than cluster/n2 cluster/n1 image || fail "n2 has not heard of n1"

@@ -101,6 +101,7 @@ static void judge_silent(const struct health_view *v, unsigned i, GArray *first,
     const struct status_node *n = &v->nodes[i];
     const struct group_view *zero = status_group(v->groups, 0);
     bool needed = is_needed(v, n->node);
+    const bool can_change_members = zero && redundancy_serves(v->groups, zero);
     const char *advice = "start raftfsd there";
     if (is_heard_by_others(v, n->node))
         advice = "other nodes can reach it, so check the network from here, and its peer line";
@@ -108,7 +109,12 @@ static void judge_silent(const struct health_view *v, unsigned i, GArray *first,
         advice = "install the version of the other nodes there, and restart it";
     else if (is_refusal(n->error))
         advice = "check the certificates and the configuration file, here and there";
-    else if (zero && redundancy_serves(v->groups, zero)) /* only then can the members change */
+    else if (can_change_members && node_is_given_up(v->groups, n->node))
+        advice =
+            "it was given up with --vote-without, so: raftfsctl node replace. If it is started "
+            "instead, it drops the writes that only it has, or stops as diverged; "
+            "raftfsctl-rescue(8) can save them first";
+    else if (can_change_members)
         advice = needed ? "start raftfsd there, or if it is lost: raftfsctl node replace"
                         : "start raftfsd there, or if it is lost: raftfsctl node remove";
     findings_add(needed ? first : rest, HEALTH_DEGRADED, "node-down", n->node,
@@ -149,7 +155,7 @@ static void judge_replicas(const struct health_view *v, GArray *first, GArray *r
         bool store = u->state == REPLICA_DAMAGED || replica_is_halted(u->state);
         if (!u->answers && status_node(v->groups, u->node))
             continue; /* judge_presence has said why */
-        if (u->state == REPLICA_SUSPECT && node_went_back(status_node(v->groups, u->node)))
+        if (u->went_back)
             continue; /* health_rewound has */
         g_autoptr(GString) text = g_string_new(NULL);
         unready_describe(u, text);
@@ -365,6 +371,8 @@ static void judge_groups(const struct health_view *v, GArray *first, GArray *res
         g_autoptr(GString) nodes = g_string_new(NULL);
         if (e == EFFECT_TOO_FEW_UP || e == EFFECT_TOO_FEW_WRITE) {
             advise(v, &hit[e], misses, "start", nodes);
+            if (e == EFFECT_TOO_FEW_UP && nodes->len > 0)
+                g_string_append(nodes, " (if that fails, see raftfs-troubleshooting(7))");
             advise(v, &hit[e], is_full, "free disk space on", nodes);
         }
         findings_add(effects[e].how == HEALTH_WELL ? rest : first, effects[e].how, effects[e].kind,

@@ -11,6 +11,15 @@ bool node_went_back(const struct status_node *n)
     return n && n->reply && status_counter(n->reply, "went_back", 0) > 0;
 }
 
+bool node_is_given_up(const struct status_groups *g, uint32_t node)
+{
+    g_autofree char *name = g_strdup_printf("votes_without_n%u", node);
+    for (unsigned i = 0; i < g->n_nodes; i++)
+        if (g->nodes[i].reply && status_counter(g->nodes[i].reply, name, 0) > 0)
+            return true;
+    return false;
+}
+
 /* It reads the counters' names, because the list of members may be as old as the node's data. */
 static unsigned list_awaited(const struct status_node *n, uint32_t ret[NODES_MAX])
 {

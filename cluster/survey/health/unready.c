@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 #include "cluster/base/text/key_text.h"
+#include "cluster/survey/health/health_rewound.h"
 
 void gid_list_add(struct gid_list *l, uint32_t gid)
 {
@@ -85,8 +86,11 @@ GArray *unready_find(const struct status_groups *g)
             if (members[k].is.state != REPLICA_READY && is_reported(v, &members[k]))
                 add_replica(all, v->gid, status_group_in_use(g, v->gid), &members[k]);
     }
-    for (guint i = 0; i < all->len; i++)
-        add_room(g, &g_array_index(all, struct unready, i));
+    for (guint i = 0; i < all->len; i++) {
+        struct unready *u = &g_array_index(all, struct unready, i);
+        u->went_back = u->state == REPLICA_SUSPECT && node_went_back(status_node(g, u->node));
+        add_room(g, u);
+    }
     g_array_sort(all, by_node);
     return all;
 }
@@ -127,9 +131,10 @@ static void append_progress(const struct unready *u, GString *out)
 
 void unready_describe(const struct unready *u, GString *out)
 {
-    static const struct {
+    static const struct phrase {
         const char *before, *after;
-    } words[] = {
+    } went_back = {"has gone back in time in", ", and votes again when it has caught up"};
+    static const struct phrase words[] = {
         [REPLICA_READY] = {"is not ready in", ""}, /* stands for states of later releases */
         [REPLICA_DOWN] = {"has no contact with the leader of", ""},
         [REPLICA_CONNECTING] = {"is connecting to", ""},
@@ -155,9 +160,10 @@ void unready_describe(const struct unready *u, GString *out)
     unsigned state = u->state < ARRAY_LEN(words) ? u->state : REPLICA_READY;
     if (state == REPLICA_SUSPECT && !u->votes) /* so is a replica that moves back to a node */
         state = REPLICA_BEHIND;
+    const struct phrase *phrase = u->went_back ? &went_back : &words[state];
     g_autofree char *groups = gid_list_text(&u->groups);
     g_string_append_printf(out, "n%" PRIu32 "%s %s %s%s", u->node, u->votes ? "" : " (learner)",
-                           words[state].before, groups, words[state].after);
+                           phrase->before, groups, phrase->after);
     if (u->state == REPLICA_DOWN && u->silent_ms >= 1000)
         g_string_append_printf(out, " for %" PRIu64 " s", u->silent_ms / 1000);
     append_progress(u, out);

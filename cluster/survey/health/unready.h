@@ -23,6 +23,7 @@ struct unready {
     bool answers;
     bool needed; /* they vote, in groups that are in use */
     bool votes;
+    bool went_back; /* that is why it is suspect */
     struct gid_list groups;
     uint64_t silent_ms, bytes_done, bytes_left;
     uint64_t bytes_stuck;            /* of bytes_left, in logs on which it does not gain */

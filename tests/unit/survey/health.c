@@ -137,7 +137,8 @@ TEST(without_a_majority_the_nodes_to_start_come_first)
     finds(&p, "not serving\n"
               "n2 does not answer (connection refused); start raftfsd there\n"
               "n3 does not answer (connection refused); start raftfsd there\n"
-              "group 0 does not serve: too few of its nodes are up; start n2, n3\n");
+              "group 0 does not serve: too few of its nodes are up; start n2, n3 (if that fails, "
+              "see raftfs-troubleshooting(7))\n");
 }
 
 TEST(a_disk_is_named_before_it_is_full)

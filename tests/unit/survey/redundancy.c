@@ -235,7 +235,8 @@ TEST(a_group_whose_majority_needs_a_replica_that_catches_up_does_not_serve)
           "n2 does not answer (an error); start raftfsd there, or if it is lost: raftfsctl node "
           "replace\n"
           "n3 receives a snapshot of group 1\n"
-          "group 1 does not serve: too few of its nodes are up; start n2\n"
+          "group 1 does not serve: too few of its nodes are up; start n2 (if that fails, see "
+          "raftfs-troubleshooting(7))\n"
           "groups 0, 2, 3 stop if one more of their nodes fails\n");
 }
 
@@ -467,7 +468,8 @@ TEST(no_replacement_is_advised_in_the_moment_after_a_majority_has_died)
     finds(&p, "not serving\n"
               "n2 does not answer (an error); start raftfsd there\n"
               "n3 does not answer (an error); start raftfsd there\n"
-              "groups 0-3 do not serve: too few of their nodes are up; start n2, n3\n");
+              "groups 0-3 do not serve: too few of their nodes are up; start n2, n3 (if that "
+              "fails, see raftfs-troubleshooting(7))\n");
 }
 
 TEST(slow_disks_are_a_fault_if_some_group_has_no_majority_without_them)
