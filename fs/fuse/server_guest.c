@@ -110,8 +110,6 @@ static int prepare(struct server *s, struct errmsg *msg)
 
 static int run(struct server *s)
 {
-    own_open_attach((struct own_mount){s->daemon.mount_point, fuse_session_fd(s->daemon.session),
-                                       relay_count_own_lookup, s->relay});
     return relay_run(s->relay, s->daemon.nodes, s->evictor);
 }
 

@@ -63,12 +63,6 @@ static bool may_have_dirty_pages(void *kcache, uint64_t ino)
     return page_cache_may_be_dirty(kcache, ino);
 }
 
-static void count_own_lookup(void *volume, uint64_t ino)
-{
-    (void)volume_ref(volume, (struct volume_ticket){0},
-                     &(struct volume_attr){.ino = ino, .mode = S_IFREG});
-}
-
 /* False: there are enough idle ones without this one, which does not count as idle any more. */
 static bool serve(struct workers *w, struct fuse_in_header *h, size_t n)
 {
@@ -149,8 +143,6 @@ int workers_run(struct daemon *d)
 
     (void)sem_init(&w.over, 0, 0);
     slots_on_park(d->slots, on_park, &w);
-    own_open_attach((struct own_mount){d->mount_point, fuse_session_fd(d->session),
-                                       count_own_lookup, d->volume});
     dirty_pages_attach(d->session, may_have_dirty_pages, d->kcache);
     (void)sigfillset(&all);
     slots_allow_crashes(&all);

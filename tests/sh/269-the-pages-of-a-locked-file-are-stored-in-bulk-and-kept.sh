@@ -1,11 +1,9 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: fs/lock fs/fuse fs/guest
-# What the unlock of a mapped file costs. A "blind" mount sees no program and has only CAP_SYS_ADMIN. A "moved" one has left
-# its mount point, and so cannot open its own files.
+# What the unlock of a mapped file costs. A "blind" mount cannot see the program, and so cannot use its descriptor.
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/restart.sh"
-need_own_mounts
 unshare --pid --fork true 2>/dev/null || skip "no PID namespaces"
 
 cluster_start 1
@@ -13,7 +11,7 @@ await_level cluster
 mount_kind second
 
 cat >program.py <<'END'
-import ctypes, fcntl, json, mmap, os, subprocess, sys, time
+import ctypes, fcntl, json, os, subprocess, sys
 from mapped_locks import PAGE, Mapped, byte_lock, create, in_child
 
 kind = sys.argv[1]
@@ -29,10 +27,10 @@ def log_entries():
     status = subprocess.check_output("raftfsctl -c cluster/admin.conf status --json".split())
     return sum(group["commit"] for group in json.loads(status)["groups"])
 
-def is_cached(data):
-    pages = ctypes.create_string_buffer(len(data) // PAGE)
-    start = ctypes.byref(ctypes.c_char.from_buffer(data))
-    assert ctypes.CDLL(None).mincore(start, ctypes.c_size_t(len(data)), pages) == 0
+def is_cached(file):
+    pages = ctypes.create_string_buffer(len(file.bytes) // PAGE)
+    start = ctypes.byref(ctypes.c_char.from_buffer(file.bytes))
+    assert ctypes.CDLL(None).mincore(start, ctypes.c_size_t(len(file.bytes)), pages) == 0
     return all(page & 1 for page in pages.raw)
 
 def many_pages_take_few_log_entries():
@@ -59,39 +57,8 @@ def pages_stay_cached_while_no_other_mount_writes():
             data[::PAGE] = bytes([value]) * 16
         assert there.count() == value
         with here.locked():
-            return is_cached(here.bytes)
+            return is_cached(here)
     assert any(map(stay, TRIES))
-
-def so_do_those_of_a_file_that_is_only_read_and_written():
-    create(path := f"{kind}/{kind}-unmapped", 16)
-    fd = os.open(path, os.O_RDWR)
-    fcntl.lockf(os.open(f"second/{kind}-unmapped", os.O_RDONLY), fcntl.LOCK_SH, 1, 1 << 40)  # prevents a delegation
-    def stay(value):
-        fcntl.lockf(fd, fcntl.LOCK_EX, 1)
-        os.pwrite(fd, bytes([value]), 0)
-        assert os.pread(fd, 16 * PAGE, 0)[0] == value
-        fcntl.lockf(fd, fcntl.LOCK_UN, 1)
-        with mmap.mmap(fd, 0) as data:
-            return is_cached(data)
-    assert any(map(stay, TRIES))
-
-def is_stored(ino):
-    key = f"{ino >> 53}:I" + "".join(f"\\x{byte:02x}" for byte in ino.to_bytes(8, "big"))
-    return subprocess.run(["raftfsctl", "-c", "cluster/admin.conf", "get", key], capture_output=True).returncode == 0
-
-def the_file_is_reclaimed_once_it_is_removed():
-    def use():
-        here, there = pair("reclaimed", 1)
-        here.add_one()
-        assert there.count() == 1
-    in_child(use)
-    ino = os.stat(path := f"{kind}/{kind}-reclaimed").st_ino
-    assert is_stored(ino)
-    os.unlink(path)
-    end = time.monotonic() + 60
-    while is_stored(ino):
-        assert time.monotonic() < end
-        time.sleep(0.1)  # this is no wait: it polls
 
 def is_left_dirty(name, lock, prepare=lambda file: None):
     here, there = pair(name, 1, lock)
@@ -120,38 +87,26 @@ def nor_does_an_unlock_under_a_delegation():
     assert any(entries_for_200(attempt) < 100 for attempt in TRIES)
 
 tests = [many_pages_take_few_log_entries]
-if "moved" not in kind:
-    tests += [pages_stay_cached_while_no_other_mount_writes, the_locks_of_sqlite_store_no_page, nor_does_a_read_lock,
-              the_file_is_reclaimed_once_it_is_removed]
+if "blind" not in kind:
+    tests += [pages_stay_cached_while_no_other_mount_writes, the_locks_of_sqlite_store_no_page, nor_does_a_read_lock]
 if "guest" not in kind:
     tests += [nor_does_an_unlock_under_a_delegation]
-if "guest" not in kind and "moved" not in kind:
-    tests += [so_do_those_of_a_file_that_is_only_read_and_written]
 for test in tests:
     print(f"-- {kind}:", test.__name__.replace("_", " "), flush=True)
     in_child(test)
 END
 
-# As before Linux 6.18, they evict a removed file only by the names that they know.
 mount_blind() { # DIR CERTIFICATE
     mkdir "$1" && mounts="$mounts $T/$1"
-    RAFTFS_NO_PRUNE=1 unshare --pid --fork --kill-child setpriv --bounding-set -all,+sys_admin \
-        raftfs -f -o conf="$T/cluster/$2.conf" "$T/$1" 2>"$1.log" &
+    unshare --pid --fork --kill-child raftfs -f -o conf="$T/cluster/$2.conf" "$T/$1" 2>"$1.log" &
     kill_at_end $!
     wait_for 60 is_mounted "$T/$1" || fail "mount $1"
 }
 
-mount_moved() { # DIR KIND
-    mkdir "$1" && mounts="$mounts $T/$1"
-    mount --bind "$2" "$1" && umount -i -l "$2" || fail "move $2"
-}
-
-for kind in plain writeback guest blind blind-guest moved moved-guest; do
+for kind in plain writeback guest blind blind-guest; do
     case $kind in
     blind) mount_blind "$kind" client ;;
     blind-guest) mount_blind "$kind" guest-of-all ;;
-    moved) mount_moved "$kind" blind ;;
-    moved-guest) mount_moved "$kind" blind-guest ;;
     *) mount_kind "$kind" ;;
     esac
     PYTHONPATH=$top/tests/lib python3 program.py "$kind" || fail "the program on $kind"

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "fs/fuse/base/process_view.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
 #include "cluster/base/clock.h"
@@ -13,6 +15,7 @@
 
 #define STAT_WAIT_US G_TIME_SPAN_SECOND
 #define PATH_SIZE    64
+#define HINTS        16381 /* a prime */
 
 /* Fields of /proc/PID/stat, as proc(5) numbers them. */
 enum { STAT_STATE = 3, STAT_TERMINAL = 7, STAT_START_TIME = 22 };
@@ -247,4 +250,70 @@ bool process_has_as_stderr(pid_t thread, uint64_t ino)
 
     return is_our_proc() && read_descriptor(thread, "2", &d) && d.ino == ino &&
            is_on_our_mount(thread, &d);
+}
+
+/* --- duplicates --- */
+
+/* By inode: the number under which some process had it open. So one search serves all files of a server. */
+static _Atomic int hints[HINTS];
+
+static bool opens_our_file(pid_t process, const struct descriptor *d, uint64_t ino)
+{
+    static _Atomic uint64_t our_mount; /* the last one that was looked up */
+
+    if (d->ino != ino || d->is_only_path || (d->mount != our_mount && !is_on_our_mount(process, d)))
+        return false;
+    our_mount = d->mount;
+    return true;
+}
+
+static int find_by_hint(pid_t process, uint64_t ino)
+{
+    const int hint = hints[ino % HINTS];
+    g_autofree char *number = g_strdup_printf("%d", hint);
+    struct descriptor d;
+
+    return read_descriptor(process, number, &d) && opens_our_file(process, &d, ino) ? hint : -1;
+}
+
+static int find_by_search(pid_t process, uint64_t ino)
+{
+    g_autofree char *path = g_strdup_printf("/proc/%d/fdinfo", (int)process);
+    g_autoptr(GDir) dir = g_dir_open(path, 0, NULL);
+    struct descriptor d;
+    int found = -1;
+
+    for (const char *name; dir && (name = g_dir_read_name(dir));) {
+        const int number = (int)strtol(name, NULL, 10);
+        if (!read_descriptor(process, name, &d))
+            continue;
+        hints[d.ino % HINTS] = number;
+        if (opens_our_file(process, &d, ino))
+            found = number;
+    }
+    if (found >= 0)
+        hints[ino % HINTS] = found;
+    return found;
+}
+
+int process_duplicate_fd(pid_t process, uint64_t ino)
+{
+    static pthread_mutex_t searching = PTHREAD_MUTEX_INITIALIZER;
+    int number = find_by_hint(process, ino);
+
+    if (number < 0) {
+        pthread_mutex_lock(&searching);
+        number = find_by_hint(process, ino); /* another search may just have found it */
+        number = number < 0 ? find_by_search(process, ino) : number;
+        pthread_mutex_unlock(&searching);
+    }
+    if (number < 0)
+        return -ENOENT;
+    const int pidfd = (int)syscall(SYS_pidfd_open, process, 0U);
+    if (pidfd < 0)
+        return -errno;
+    const int fd = (int)syscall(SYS_pidfd_getfd, pidfd, number, 0U);
+    const int r = fd < 0 ? -errno : fd;
+    (void)close(pidfd);
+    return r;
 }

@@ -40,3 +40,7 @@ bool process_has_terminal(pid_t process);
 typedef bool process_file_fn(const void *ctx, uint64_t ino, bool is_writable);
 bool process_find_file(pid_t process, process_file_fn *matches, const void *ctx, uint64_t *ret_ino);
 bool process_has_as_stderr(pid_t thread, uint64_t ino); /* a file of this mount */
+/* A duplicate of one of the process's descriptors of a file of this mount, or a negative errno. That takes no path, no
+ * permission for the file and no request, but the right to trace the process. If the process has just replaced that
+ * descriptor, the duplicate is of another file. It may wait without a limit. */
+int process_duplicate_fd(pid_t process, uint64_t ino);

@@ -2,11 +2,11 @@
 /*
  * dirty_pages.c - FUSE has no notification that only writes pages back. There are two ways:
  *
- * - A thread opens the file (own_open.h), and closes it. close(2) writes the pages back in large WRITEs, waits for them,
- *   and leaves them cached.
+ * - A thread closes a duplicate of the locker's descriptor. close(2) writes the pages back in large
+ *   WRITEs, waits for them, and leaves them cached. Its FLUSH is the proof, and goes no further than this file.
  *   sync_file_range(2) would not do: before Linux 6.16 it waits only until the pages are copied.
- * - If the mount cannot open the file, it invalidates it. That drops the clean pages, too, and sends one WRITE at a time
- *   for each dirty one. So these are buffered.
+ * - If the mount may not take that descriptor, it invalidates the file. That drops the clean pages, too, and sends one
+ *   WRITE at a time for each dirty one. So these are buffered.
  */
 #define FUSE_USE_VERSION 312
 #include "fs/fuse/kcache/dirty_pages.h"
@@ -14,31 +14,35 @@
 #include <errno.h>
 #include <fuse_lowlevel.h>
 #include <linux/fuse.h>
+#include <unistd.h>
 #include "cluster/base/thread.h"
+#include "fs/fuse/base/caller.h"
+#include "fs/fuse/base/process_view.h"
 #include "fs/fuse/base/slots.h"
 #include "fs/fuse/kcache/kcache_impl.h"
-#include "fs/fuse/kcache/own_open.h"
 
 #define POLL_MS 50
 #define BELLS   61 /* so that a thousand waiters do not all wake for each other */
-/* An open waits for changes in the root directory, and one of those may be waiting for these pages. */
-#define OPEN_MS 2000
+/* The kernel hands out no descriptor of a process during its execve(2), and that may be waiting for this mount. */
+#define SEARCH_MS 2000
 
 /* A file whose pages are owed, or are being written back. */
 struct debt {
     uint64_t ino;
     uint64_t owed, paid; /* serials: of the last unlock, and up to which the pages have arrived */
-    uint32_t thread;     /* of that unlock; 0: unknown */
-    struct attempt *attempt; /* or NULL */
+    uint32_t thread, process; /* of that unlock; 0: unknown */
+    struct attempt *attempt;  /* or NULL */
 };
 
 /* A thread that writes a file back. It cannot be stopped, so it outlives callers that give up. */
 struct attempt {
     uint64_t ino;
     uint64_t serial; /* it pays the unlocks up to this one */
-    uint64_t open_until_ns;
+    uint32_t process;
+    uint64_t search_until_ns;
     bool invalidates; /* the constant fields end here */
-    bool has_opened;
+    pid_t thread;
+    bool has_descriptor, has_flushed;
 };
 
 static struct {
@@ -74,7 +78,7 @@ static struct debt *find_debt(uint64_t ino)
     return all.debts ? g_hash_table_lookup(all.debts, &ino) : NULL;
 }
 
-static void add_debt(uint64_t ino, uint32_t thread)
+static void add_debt(uint64_t ino, uint32_t thread, uint32_t process)
 {
     struct debt *d = find_debt(ino);
 
@@ -88,6 +92,7 @@ static void add_debt(uint64_t ino, uint32_t thread)
     }
     d->owed = ++all.serial;
     d->thread = thread;
+    d->process = process;
     all.is_active = true;
 }
 
@@ -108,7 +113,14 @@ bool dirty_pages_owe(uint64_t ino, uint32_t thread)
     if (!all.are_possible(all.mount, ino))
         return false;
     pthread_mutex_lock(&all.lock);
-    add_debt(ino, thread);
+    const struct debt *d = find_debt(ino);
+    uint32_t process = d && d->thread == thread ? d->process : 0;
+    if (!process && thread) {
+        pthread_mutex_unlock(&all.lock);
+        process = (uint32_t)caller_thread_group((pid_t)thread);
+        pthread_mutex_lock(&all.lock);
+    }
+    add_debt(ino, thread, process);
     pthread_mutex_unlock(&all.lock);
     return true;
 }
@@ -116,7 +128,7 @@ bool dirty_pages_owe(uint64_t ino, uint32_t thread)
 void dirty_pages_inherit(uint64_t ino)
 {
     pthread_mutex_lock(&all.lock);
-    add_debt(ino, 0);
+    add_debt(ino, 0, 0);
     pthread_mutex_unlock(&all.lock);
 }
 
@@ -144,14 +156,33 @@ bool dirty_pages_may_buffer(uint64_t ino)
 
 /* --- requests --- */
 
-/* The close of the last thread that unlocked has begun after every unlock. */
-static void note_flush(const struct fuse_in_header *h)
+/* True: it is that of an attempt. The close of the last thread that unlocked has begun after every unlock. */
+static bool note_flush(const struct fuse_in_header *h)
 {
-    pthread_mutex_lock(&all.lock);
     struct debt *d = find_debt(h->nodeid);
+
+    for (const GSList *l = all.attempts; l; l = l->next) {
+        struct attempt *a = l->data;
+        if (a->thread == (pid_t)h->pid) {
+            a->has_flushed |= a->ino == h->nodeid;
+            return true;
+        }
+    }
     if (d && d->thread == h->pid)
         settle(d, all.serial);
+    return false;
+}
+
+static bool answer_own_flush(const struct fuse_in_header *h)
+{
+    const struct fuse_out_header out = {.len = sizeof(out), .unique = h->unique};
+
+    pthread_mutex_lock(&all.lock);
+    const bool is_own = note_flush(h);
     pthread_mutex_unlock(&all.lock);
+    if (is_own)
+        (void)!write(fuse_session_fd(all.session), &out, sizeof(out));
+    return is_own;
 }
 
 bool dirty_pages_begin(struct dirty_pages_request *r, const struct fuse_in_header *h)
@@ -159,10 +190,8 @@ bool dirty_pages_begin(struct dirty_pages_request *r, const struct fuse_in_heade
     const struct fuse_write_in *in = (const void *)(h + 1);
 
     *r = (struct dirty_pages_request){.ino = h->nodeid, .releases = h->opcode == FUSE_RELEASE};
-    if (own_open_answer(h))
-        return false;
     if (h->opcode == FUSE_FLUSH && h->pid && all.is_active)
-        note_flush(h);
+        return !answer_own_flush(h);
     if (h->opcode == FUSE_WRITE && (in->write_flags & FUSE_WRITE_CACHE)) {
         pthread_mutex_lock(&all.lock);
         r->serial = ++all.serial;
@@ -210,16 +239,21 @@ static bool has_write_before(uint64_t ino, uint64_t serial)
 
 /* --- the thread of an attempt --- */
 
-static bool open_and_close(struct attempt *a)
+static bool close_duplicate(struct attempt *a)
 {
-    struct own_open o;
+    const int fd = process_duplicate_fd((pid_t)a->process, a->ino);
 
-    if (!own_open(&o, a->ino))
+    if (fd < 0)
         return false;
     pthread_mutex_lock(&all.lock);
-    a->has_opened = true;
+    a->thread = gettid();
+    a->has_descriptor = true;
     pthread_mutex_unlock(&all.lock);
-    return own_close(&o);
+    (void)close(fd);
+    pthread_mutex_lock(&all.lock);
+    const bool has_flushed = a->has_flushed;
+    pthread_mutex_unlock(&all.lock);
+    return has_flushed;
 }
 
 /* Before Linux 6.16 an invalidation does not wait for pages that were on their way already. */
@@ -237,7 +271,7 @@ static void *attempt_main(void *attempt)
     struct attempt *a = attempt;
     const bool may_wait = inval_process_isolate();
     /* If not even an invalidation is possible, holding the lock mends nothing. */
-    const bool done = a->invalidates || (may_wait && open_and_close(a));
+    const bool done = a->invalidates || (may_wait && close_duplicate(a));
 
     if (may_wait && a->invalidates)
         invalidate(a);
@@ -255,36 +289,37 @@ static void *attempt_main(void *attempt)
 /* --- writing back --- */
 
 /* Without a thread, the next call tries again. */
-static void advance(struct debt *d, bool *must_invalidate)
+static void advance(struct debt *d, bool *has_tried)
 {
-    if (d->attempt && (d->attempt->invalidates || d->attempt->has_opened ||
-                       clock_mono_ns() < d->attempt->open_until_ns))
+    if (d->attempt && (d->attempt->invalidates || d->attempt->has_descriptor ||
+                       clock_mono_ns() < d->attempt->search_until_ns))
         return;
     struct attempt *a = g_new(struct attempt, 1);
     *a = (struct attempt){.ino = d->ino,
                           .serial = all.serial,
-                          .open_until_ns = clock_deadline(OPEN_MS),
-                          .invalidates = *must_invalidate};
+                          .process = d->process,
+                          .search_until_ns = clock_deadline(SEARCH_MS),
+                          .invalidates = !d->process || *has_tried};
     if (thread_start_masked(NULL, attempt_main, a) < 0) {
         g_free(a);
         return;
     }
-    *must_invalidate = true;
+    *has_tried = true;
     d->attempt = a;
     all.attempts = g_slist_prepend(all.attempts, a);
 }
 
-static int await_payment(uint64_t ino, bool must_invalidate, bool (*is_cancelled)(void *caller),
-                         void *caller)
+static int await_payment(uint64_t ino, bool (*is_cancelled)(void *caller), void *caller)
 {
     const uint64_t serial = all.serial;
+    bool has_tried = false;
 
     for (struct debt *d; (d = find_debt(ino)) && d->paid < MIN(d->owed, serial);) {
         if (all.is_detached)
             break;
         if (all.session && fuse_session_exited(all.session))
             return -ENOTCONN;
-        advance(d, &must_invalidate);
+        advance(d, &has_tried);
         (void)cond_wait_until(&all.changed[ino % BELLS], &all.lock, clock_deadline(POLL_MS));
         pthread_mutex_unlock(&all.lock);
         const bool gives_up = is_cancelled && is_cancelled(caller);
@@ -308,7 +343,7 @@ int dirty_pages_write_back(uint64_t ino, bool (*is_cancelled)(void *caller), voi
         return 0;
     slot_park(true);
     pthread_mutex_lock(&all.lock);
-    const int r = await_payment(ino, false, is_cancelled, caller);
+    const int r = await_payment(ino, is_cancelled, caller);
     pthread_mutex_unlock(&all.lock);
     slot_park(false);
     return r;
@@ -328,13 +363,12 @@ static bool has_failed(void *proof)
     return is_dirty || clock_mono_ns() > p->until_ns;
 }
 
-/* An open could wait for the recovery, because the kernel may ask for the attributes of the root directory. */
 bool dirty_pages_prove_clean(uint64_t ino)
 {
-    struct proof p = {ino, clock_deadline(2 * OPEN_MS)};
+    struct proof p = {ino, clock_deadline(2 * SEARCH_MS)};
 
     pthread_mutex_lock(&all.lock);
-    const int r = await_payment(ino, true, has_failed, &p);
+    const int r = await_payment(ino, has_failed, &p);
     pthread_mutex_unlock(&all.lock);
     return r == 0;
 }

@@ -23,7 +23,7 @@ struct fuse_session;
 /* False only if the file has no dirty page: it has none in the kernel, or no handle allows a writable mapping. */
 typedef bool dirty_pages_possible_fn(void *mount, uint64_t ino);
 
-/* Before the first request, and after the last. All are borrowed meanwhile. It needs own_open_attach, too. */
+/* Before the first request, and after the last. All are borrowed meanwhile. */
 void dirty_pages_attach(struct fuse_session *session, dirty_pages_possible_fn *are_possible,
                         void *mount);
 void dirty_pages_detach(void);

@@ -7,8 +7,7 @@
  * handlers ask it what a reply may let the kernel cache. README.md has the rules; each section below
  * is implemented by the file of its name.
  *
- * The mount of a guest has no struct kcache, and uses only dirty_pages.h, eof_page.h, own_open.h and the sections
- * from node_ids.c on.
+ * The mount of a guest has no struct kcache, and uses only dirty_pages.h, eof_page.h and the sections from node_ids.c on.
  *
  * Any thread may call, unless a function says otherwise. Times are in nanoseconds of clock_mono_ns.
  */
@@ -17,7 +16,6 @@
 #include "fs/change/change.h"
 #include "fs/fuse/kcache/dirty_pages.h"
 #include "fs/fuse/kcache/eof_page.h"
-#include "fs/fuse/kcache/own_open.h"
 #include "fs/volume.h"
 
 /* We assume that a request is read, and that the calling process applies a reply, within this time. */

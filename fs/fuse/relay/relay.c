@@ -241,7 +241,6 @@ int relay_create(struct client *client, struct saved *saved, bool debug, struct 
     r->debug = debug;
     r->threads_max = most_threads();
     r->forgets = g_array_new(FALSE, FALSE, sizeof(struct fuse_forget_one));
-    r->own_lookups = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
     g_queue_init(&r->threads);
     pthread_mutex_init(&r->lock, NULL);
     pthread_cond_init(&r->wanted, NULL);
@@ -393,7 +392,6 @@ void relay_destroy(struct relay *r)
     relay_cache_destroy(r->cache);
     relay_nodes_destroy(r->nodes);
     g_array_free(r->forgets, TRUE);
-    g_hash_table_unref(r->own_lookups);
     pthread_cond_destroy(&r->wanted);
     pthread_cond_destroy(&r->changed);
     pthread_cond_destroy(&r->stored);

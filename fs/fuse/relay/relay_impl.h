@@ -48,8 +48,6 @@ struct relay {
     GQueue stores;         /* struct relay_store */
     pthread_cond_t stored; /* one that was sent has ended */
     GArray *forgets;       /* struct fuse_forget_one, which wait for company */
-    GHashTable *
-        own_lookups; /* a set of struct fuse_forget_one: those of own_open.h, which no node has counted */
     pthread_t watch;
     bool watching;
 };

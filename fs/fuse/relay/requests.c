@@ -25,35 +25,9 @@ static bool is_lost_file(struct relay *r, const struct fuse_in_header *h, struct
            relay_files_is_open(r->files, h->nodeid);
 }
 
-void relay_count_own_lookup(void *relay, uint64_t ino)
-{
-    struct relay *r = relay;
-
-    pthread_mutex_lock(&r->lock);
-    struct fuse_forget_one *own = g_hash_table_lookup(r->own_lookups, &ino);
-    if (!own) {
-        own = g_memdup2(&(struct fuse_forget_one){.nodeid = ino}, sizeof(*own));
-        g_hash_table_add(r->own_lookups, own);
-    }
-    own->nlookup++;
-    pthread_mutex_unlock(&r->lock);
-}
-
-/* The lock is held. Returns how many of these lookups were the mount's own. */
-static uint64_t forget_own(struct relay *r, uint64_t id, uint64_t lookups)
-{
-    struct fuse_forget_one *own = g_hash_table_lookup(r->own_lookups, &id);
-    const uint64_t n = own ? MIN(own->nlookup, lookups) : 0;
-
-    if (own && (own->nlookup -= n) == 0)
-        g_hash_table_remove(r->own_lookups, own);
-    return n;
-}
-
 /* The lock is held. */
 static void queue_forget(struct relay *r, uint64_t id, uint64_t lookups)
 {
-    lookups -= forget_own(r, id, lookups);
     const fs_ino ino = relay_names_forget(r->names, id, lookups);
     const struct fuse_forget_one f = {ino, relay_cache_forget(r->cache, ino, lookups)};
 

@@ -3,10 +3,12 @@
 #include "fs/fuse/kcache/dirty_pages.h"
 
 #include <errno.h>
-#include <linux/fuse.h>
+#include <fcntl.h>
+#include <unistd.h>
+#include "fs/fuse/base/caller.h"
+#include "fs/fuse/base/process_view.h"
 #include "fs/fuse/base/slots.h"
 #include "fs/fuse/kcache/kcache_impl.h"
-#include "fs/fuse/kcache/own_open.h"
 #include "tests/lib/t.h"
 
 #define LOCKER 100
@@ -14,10 +16,10 @@
 
 static uint64_t file; /* a new one for each test */
 static bool is_possible;
-static enum { CLOSE_FLUSHES, CLOSE_FAILS, OPEN_IS_REFUSED } closing;
-static _Atomic unsigned opens, invalidations;
-static _Atomic bool was_buffered;
-static struct dirty_pages_request *dirty_page; /* an invalidation begins its WRITE; or NULL */
+static enum { CLOSE_FLUSHES, CLOSE_IS_OF_ANOTHER_FILE, DUPLICATE_IS_REFUSED } closing;
+static _Atomic unsigned duplicates, invalidations;
+static _Atomic bool was_buffered, has_served_own_flush;
+static _Thread_local bool is_attempt;
 
 /* False: the module has answered it. */
 static bool begin(struct dirty_pages_request *r, uint32_t opcode, uint32_t thread)
@@ -38,28 +40,26 @@ static bool serve(uint32_t opcode, uint32_t thread)
     return true;
 }
 
-bool own_open(struct own_open *o UNUSED, uint64_t ino UNUSED)
+int process_duplicate_fd(pid_t process UNUSED, uint64_t ino UNUSED)
 {
-    opens++;
-    return closing != OPEN_IS_REFUSED;
+    duplicates++;
+    is_attempt = true;
+    return closing == DUPLICATE_IS_REFUSED ? -EPERM : open("/dev/null", O_RDONLY | O_CLOEXEC);
 }
 
-bool own_close(struct own_open *o UNUSED)
+int __real_close(int fd);
+int __wrap_close(int fd);
+int __wrap_close(int fd)
 {
-    return closing == CLOSE_FLUSHES;
-}
-
-bool own_open_answer(const struct fuse_in_header *h UNUSED)
-{
-    return false;
+    if (is_attempt && closing == CLOSE_FLUSHES)
+        has_served_own_flush = serve(FUSE_FLUSH, (uint32_t)gettid());
+    return __real_close(fd);
 }
 
 void inval_process_launder(uint64_t ino)
 {
     was_buffered = dirty_pages_may_buffer(ino);
     invalidations++;
-    if (dirty_page)
-        (void)begin(dirty_page, FUSE_WRITE, 0);
 }
 
 bool inval_process_isolate(void)
@@ -67,8 +67,19 @@ bool inval_process_isolate(void)
     return true;
 }
 
+pid_t caller_thread_group(pid_t pid)
+{
+    return pid;
+}
+
 void slot_park(bool on UNUSED)
 {
+}
+
+int fuse_session_fd(struct fuse_session *s);
+int fuse_session_fd(struct fuse_session *s UNUSED)
+{
+    return -1;
 }
 
 int fuse_session_exited(struct fuse_session *s);
@@ -85,11 +96,10 @@ static bool are_possible(void *mount UNUSED, uint64_t ino UNUSED)
 static int set_up(void **state UNUSED)
 {
     file++;
-    dirty_page = NULL;
     is_possible = true;
     closing = CLOSE_FLUSHES;
-    opens = invalidations = 0;
-    was_buffered = false;
+    duplicates = invalidations = 0;
+    was_buffered = has_served_own_flush = false;
     dirty_pages_attach(NULL, are_possible, NULL);
     return 0;
 }
@@ -106,25 +116,26 @@ TEST_WITH(a_file_that_cannot_have_dirty_pages_owes_none, set_up, NULL)
     is_possible = false;
     assert_false(dirty_pages_owe(file, LOCKER));
     T_OK(dirty_pages_write_back(file, NULL, NULL));
-    assert_int_equal(opens + invalidations, 0);
+    assert_int_equal(duplicates + invalidations, 0);
 }
 
-TEST_WITH(the_mounts_own_close_pays, set_up, NULL)
+TEST_WITH(the_close_of_a_duplicate_pays_and_reaches_no_handler, set_up, NULL)
 {
     unlock_and_pay(LOCKER);
     assert_int_equal(invalidations, 0);
+    assert_false(has_served_own_flush);
 }
 
 TEST_WITH(a_close_without_a_flush_of_the_file_does_not_pay, set_up, NULL)
 {
-    closing = CLOSE_FAILS;
+    closing = CLOSE_IS_OF_ANOTHER_FILE;
     unlock_and_pay(LOCKER);
     assert_int_equal(invalidations, 1);
 }
 
 TEST_WITH(pages_are_buffered_only_during_an_invalidation, set_up, NULL)
 {
-    closing = OPEN_IS_REFUSED;
+    closing = DUPLICATE_IS_REFUSED;
     unlock_and_pay(LOCKER);
     assert_true(was_buffered);
     assert_true(dirty_pages_owe(file, LOCKER));
@@ -160,32 +171,12 @@ TEST_WITH(an_invalidation_waits_for_pages_that_were_on_their_way, set_up, NULL)
 {
     struct dirty_pages_request page;
     assert_true(begin(&page, FUSE_WRITE, 0));
-    closing = OPEN_IS_REFUSED;
     assert_true(dirty_pages_owe(file, 0));
     assert_int_equal(dirty_pages_write_back(file, has_invalidated, NULL), -EINTR);
     assert_false(dirty_pages_prove_clean(file));
     dirty_pages_end(&page);
     T_OK(dirty_pages_write_back(file, NULL, NULL));
     assert_true(dirty_pages_prove_clean(file));
-}
-
-TEST_WITH(a_file_is_proved_clean_without_an_open, set_up, NULL)
-{
-    assert_true(dirty_pages_owe(file, LOCKER));
-    assert_true(dirty_pages_prove_clean(file));
-    assert_int_equal(opens, 0);
-    assert_int_equal(invalidations, 1);
-}
-
-TEST_WITH(a_file_is_not_clean_if_the_proof_makes_the_kernel_write_a_page, set_up, NULL)
-{
-    struct dirty_pages_request page;
-    dirty_page = &page;
-    assert_true(dirty_pages_owe(file, LOCKER));
-    assert_false(dirty_pages_prove_clean(file));
-    assert_true(dirty_pages_are_owed(file));
-    dirty_pages_end(&page);
-    T_OK(dirty_pages_write_back(file, NULL, NULL));
 }
 
 T_MAIN()
