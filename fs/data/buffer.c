@@ -143,6 +143,7 @@ static void inherit(struct buffer *b, struct buffer *from)
 {
     b->plain |= from->plain;
     b->acknowledged |= from->acknowledged;
+    b->only_awaited_pages &= from->only_awaited_pages;
     b->touch |= from->touch;
     b->indivisible |= from->indivisible;
     for (guint i = 0; from->waiters && i < from->waiters->len; i++)
