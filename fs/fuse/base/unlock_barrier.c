@@ -196,10 +196,10 @@ static int settle_pages(const struct barrier_request *r, void *caller)
     return rc;
 }
 
-static int store_for_parent(const struct barrier_request *release, void *caller, uint64_t since_ns)
+static int store_for_parent(const struct barrier_request *close, void *caller, uint64_t since_ns)
 {
-    struct unlock_barrier *b = release->barrier;
-    const struct open_file *f = writers_find_file(&b->writers, request_handle(release->h));
+    struct unlock_barrier *b = close->barrier;
+    const struct open_file *f = writers_find_file(&b->writers, request_handle(close->h));
     g_autoptr(GArray) due = g_array_new(FALSE, FALSE, sizeof(struct writer));
 
     if (f && f->parent != NO_PROCESS)
@@ -240,7 +240,7 @@ static int await_unlock(struct barrier_request *r, void *caller)
     if (held_locks_is_sqlite_wal(&b->held, r->h))
         debt.scope = DEBT_ABANDONED;
     int rc = request_is_setlk(r->h) ? settle_pages(r, caller) : 0;
-    if (r->h->opcode == FUSE_RELEASE)
+    if (r->h->opcode == FUSE_RELEASE || (flushes && !r->link.data)) /* not for an fcntl lock */
         rc = store_for_parent(r, caller, since_ns);
     if (rc == 0)
         rc = debts_settle(r, caller, &debt);
