@@ -143,7 +143,7 @@ int workers_run(struct daemon *d)
 
     (void)sem_init(&w.over, 0, 0);
     slots_on_park(d->slots, on_park, &w);
-    dirty_pages_attach(d->session, may_have_dirty_pages, d->kcache);
+    dirty_pages_attach(d->session, may_have_dirty_pages, d->kcache, true);
     (void)sigfillset(&all);
     slots_allow_crashes(&all);
     (void)pthread_sigmask(SIG_BLOCK, &all, &before);

@@ -103,8 +103,22 @@ mount_blind() { # DIR CERTIFICATE
     wait_for 60 is_mounted "$T/$1" || fail "mount $1"
 }
 
-for kind in plain writeback guest blind blind-guest; do
+mount_untracing() { # DIR CERTIFICATE: pidfd_getfd(2) fails, as under Yama
+    mkdir "$1" && mounts="$mounts $T/$1"
+    python3 - raftfs -o conf="$T/cluster/$2.conf,log=$T/$1.log" "$T/$1" <<'END' || fail "mount $1"
+import ctypes, errno, os, struct, sys
+LOAD_NUMBER, IF_EQUAL, RETURN, PIDFD_GETFD, FAIL, ALLOW = 0x20, 0x15, 0x06, 438, 0x50000, 0x7FFF0000
+steps = (LOAD_NUMBER, 0, 0, 0), (IF_EQUAL, 0, 1, PIDFD_GETFD), (RETURN, 0, 0, FAIL | errno.EPERM), (RETURN, 0, 0, ALLOW)
+code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *step) for step in steps))
+PR_SET_SECCOMP, FILTER = 22, 2
+assert ctypes.CDLL(None).prctl(PR_SET_SECCOMP, FILTER, struct.pack("HP", len(steps), ctypes.addressof(code))) == 0
+os.execvp(sys.argv[1], sys.argv[1:])
+END
+}
+
+for kind in plain writeback guest blind blind-guest untracing; do
     case $kind in
+    untracing) mount_untracing "$kind" client ;;
     blind) mount_blind "$kind" client ;;
     blind-guest) mount_blind "$kind" guest-of-all ;;
     *) mount_kind "$kind" ;;

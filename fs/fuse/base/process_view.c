@@ -296,7 +296,7 @@ static int find_by_search(pid_t process, uint64_t ino)
     return found;
 }
 
-int process_duplicate_fd(pid_t process, uint64_t ino)
+int process_duplicate_fd(pid_t process, uint64_t ino, bool may_reopen)
 {
     static pthread_mutex_t searching = PTHREAD_MUTEX_INITIALIZER;
     int number = find_by_hint(process, ino);
@@ -315,5 +315,10 @@ int process_duplicate_fd(pid_t process, uint64_t ino)
     const int fd = (int)syscall(SYS_pidfd_getfd, pidfd, number, 0U);
     const int r = fd < 0 ? -errno : fd;
     (void)close(pidfd);
-    return r;
+    if (r >= 0 || !may_reopen)
+        return r;
+    /* Yama forbids that to a user's own mount. Opening the file again is allowed, but costs requests. */
+    g_autofree char *path = g_strdup_printf("/proc/%d/fd/%d", (int)process, number);
+    const int reopened = open(path, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+    return reopened < 0 ? -errno : reopened;
 }

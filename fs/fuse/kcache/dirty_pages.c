@@ -49,6 +49,7 @@ static struct {
     struct fuse_session *_Atomic session;
     dirty_pages_possible_fn *are_possible;
     void *mount;
+    bool opens_keep_pages;
     _Atomic bool is_active; /* there are debts or attempts */
 
     pthread_mutex_t lock;          /* guards what follows, and all debts and attempts */
@@ -64,11 +65,12 @@ static struct {
          .written = PTHREAD_COND_INITIALIZER};
 
 void dirty_pages_attach(struct fuse_session *session, dirty_pages_possible_fn *are_possible,
-                        void *mount)
+                        void *mount, bool opens_keep_pages)
 {
     all.session = session;
     all.are_possible = are_possible;
     all.mount = mount;
+    all.opens_keep_pages = opens_keep_pages;
 }
 
 /* --- debts: static functions need the lock, except those of an attempt's thread --- */
@@ -241,7 +243,7 @@ static bool has_write_before(uint64_t ino, uint64_t serial)
 
 static bool close_duplicate(struct attempt *a)
 {
-    const int fd = process_duplicate_fd((pid_t)a->process, a->ino);
+    const int fd = process_duplicate_fd((pid_t)a->process, a->ino, all.opens_keep_pages);
 
     if (fd < 0)
         return false;

@@ -330,7 +330,7 @@ static int start_threads(struct relay *r, struct evictor *evictor)
                                  &r->files);
 
     slots_on_park(r->slots, on_park, r);
-    dirty_pages_attach(r->session, relay_files_may_be_dirty, r->files);
+    dirty_pages_attach(r->session, relay_files_may_be_dirty, r->files, false);
     if (err == 0)
         err = relay_nodes_watch(r->nodes, evictor_add, evictor);
     if (err == 0)

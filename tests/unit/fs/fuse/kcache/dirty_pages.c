@@ -40,7 +40,7 @@ static bool serve(uint32_t opcode, uint32_t thread)
     return true;
 }
 
-int process_duplicate_fd(pid_t process UNUSED, uint64_t ino UNUSED)
+int process_duplicate_fd(pid_t process UNUSED, uint64_t ino UNUSED, bool may_reopen UNUSED)
 {
     duplicates++;
     is_attempt = true;
@@ -100,7 +100,7 @@ static int set_up(void **state UNUSED)
     closing = CLOSE_FLUSHES;
     duplicates = invalidations = 0;
     was_buffered = has_served_own_flush = false;
-    dirty_pages_attach(NULL, are_possible, NULL);
+    dirty_pages_attach(NULL, are_possible, NULL, false);
     return 0;
 }
 
