@@ -58,6 +58,7 @@ def pages_stay_cached_while_no_other_mount_writes():
         assert there.count() == value
         with here.locked():
             return is_cached(here)
+    stay(255)  # the first write-back is the only one of a file that has not changed since its open
     assert any(map(stay, TRIES))
 
 def is_left_dirty(name, lock, prepare=lambda file: None):
@@ -116,7 +117,7 @@ os.execvp(sys.argv[1], sys.argv[1:])
 END
 }
 
-for kind in plain writeback guest blind blind-guest untracing; do
+for kind in ${RAFTFS_KINDS:-plain writeback guest blind blind-guest untracing}; do
     case $kind in
     untracing) mount_untracing "$kind" client ;;
     blind) mount_blind "$kind" client ;;
