@@ -40,7 +40,9 @@ static int open_file(struct request *r, struct handle *h, fuse_ino_t ino, struct
         return err;
     page_cache_open(r->d->kcache, ino, is_readable(fi->flags), &h->pages);
     fi->direct_io = uncached(fi->flags) || page_cache_must_bypass(&h->pages);
-    if (!fi->direct_io && is_readable(fi->flags))
+    if (dirty_pages_is_own_thread(r->who.pid))
+        fi->keep_cache = true;
+    else if (!fi->direct_io && is_readable(fi->flags))
         fi->keep_cache = page_cache_may_keep(&h->pages);
     mtime_mask_opened(&h->pages, fi->keep_cache, fi->flags & O_TRUNC);
     return 0;

@@ -175,6 +175,19 @@ static bool note_flush(const struct fuse_in_header *h)
     return false;
 }
 
+bool dirty_pages_is_own_thread(uint32_t thread)
+{
+    bool is_own = false;
+
+    if (!all.is_active || !thread)
+        return false;
+    pthread_mutex_lock(&all.lock);
+    for (const GSList *l = all.attempts; l && !is_own; l = l->next)
+        is_own = ((const struct attempt *)l->data)->thread == (pid_t)thread;
+    pthread_mutex_unlock(&all.lock);
+    return is_own;
+}
+
 static bool answer_own_flush(const struct fuse_in_header *h)
 {
     const struct fuse_out_header out = {.len = sizeof(out), .unique = h->unique};
@@ -243,12 +256,14 @@ static bool has_write_before(uint64_t ino, uint64_t serial)
 
 static bool close_duplicate(struct attempt *a)
 {
+    pthread_mutex_lock(&all.lock);
+    a->thread = gettid();
+    pthread_mutex_unlock(&all.lock);
     const int fd = process_duplicate_fd((pid_t)a->process, a->ino, all.opens_keep_pages);
 
     if (fd < 0)
         return false;
     pthread_mutex_lock(&all.lock);
-    a->thread = gettid();
     a->has_descriptor = true;
     pthread_mutex_unlock(&all.lock);
     (void)close(fd);

@@ -23,11 +23,12 @@ struct fuse_session;
 /* False only if the file has no dirty page: it has none in the kernel, or no handle allows a writable mapping. */
 typedef bool dirty_pages_possible_fn(void *mount, uint64_t ino);
 
-/* Before the first request, and after the last. All are borrowed meanwhile. opens_keep_pages: a further open of a file
- * does not drop them. */
+/* Before the first request, and after the last. All are borrowed meanwhile. opens_keep_pages: the mount answers an OPEN
+ * for which dirty_pages_is_own_thread with FOPEN_KEEP_CACHE. */
 void dirty_pages_attach(struct fuse_session *session, dirty_pages_possible_fn *are_possible,
                         void *mount, bool opens_keep_pages);
 void dirty_pages_detach(void);
+bool dirty_pages_is_own_thread(uint32_t thread); /* it only writes a file back */
 
 /* A request of the kernel, on its worker's stack. The fields are private. */
 struct dirty_pages_request {
