@@ -111,9 +111,11 @@ static void judge_silent(const struct health_view *v, unsigned i, GArray *first,
         advice = "check the certificates and the configuration file, here and there";
     else if (can_change_members && node_is_given_up(v->groups, n->node))
         advice =
-            "it was given up with --vote-without, so: raftfsctl node replace. If it is started "
-            "instead, it drops the writes that only it has, or stops as diverged; "
-            "raftfsctl-rescue(8) can save them first";
+            "if it was given up with --vote-without, which a node still has: raftfsctl node "
+            "replace. "
+            "If it is started instead, it drops the writes that only it has, or stops as diverged; "
+            "raftfsctl-rescue(8) can save them first. If it has served since, start it, and remove "
+            "that option";
     else if (can_change_members)
         advice = needed ? "start raftfsd there, or if it is lost: raftfsctl node replace"
                         : "start raftfsd there, or if it is lost: raftfsctl node remove";
