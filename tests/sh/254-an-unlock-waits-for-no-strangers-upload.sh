@@ -21,10 +21,10 @@ def hand_over(split, locker, *release):
     Process()(read_under_lock, split.rivals_lock, [])
 
 
-def lock_beside(split, locker, writer):
+def lock_beside(split, locker, writer, calls=(flock, lockf)):
     data = writer.open(split.data)
     with stopped(node):
-        for call in flock, lockf:
+        for call in calls:
             lock = locker.open(split.lock)
             for release in (call, lock, LOCK_UN), (os.close, lock):
                 locker(call, lock, LOCK_EX)
@@ -38,8 +38,9 @@ def a_sibling_writes(mount):
 
 
 def the_parent_writes(mount):
+    """An flock may be held for the parent, so its close does wait."""
     parent = Process()
-    lock_beside(Split(mount), Process(parent), parent)
+    lock_beside(Split(mount), Process(parent), parent, [lockf])
 
 
 def the_locker_wrote_before_it_locked(mount):

@@ -21,10 +21,11 @@ first=$(serving)
 ctl node drain "n$first" >drain.txt || fail "drain"
 ! grep guests drain.txt || fail "the guest has not left"
 node_kill "$first"
-echo after >&3 || fail "write to the plain file"
 for fd in 4 5; do
     echo lost | expect_fail sh -c "cat >&$fd" -- "Input/output error" || exit 1
 done
+exec 4>&- # until then this shell works under a lost lock
+echo after >&3 || fail "write to the plain file"
 flock -u 6
 wait $waiter || fail "the wait for a lock has not gone on"
 exec 3>&- 4>&- 5>&- 6>&-
