@@ -70,7 +70,8 @@ static int set_up(void **unused UNUSED)
     T_OK(prctl(PR_SET_CHILD_SUBREAPER, 1));
     the_lock = (struct lost_lock){.ino = st.st_ino, .handle = 1, .locker = INT32_MAX};
     fate = HELD;
-    waits = reads = 0;
+    waits = 0;
+    reads = 0;
     start_server();
     return 0;
 }
