@@ -298,6 +298,13 @@ static uint64_t tell(unsigned opcode, const void *in, size_t n)
     return q.h.unique;
 }
 
+static uint64_t tell_mkdir(void)
+{
+    const uint8_t in[sizeof(struct fuse_mkdir_in) + 2] = {[sizeof(struct fuse_mkdir_in)] = 'd'};
+
+    return tell(FUSE_MKDIR, in, sizeof(in));
+}
+
 /* The errno of the next answer, which is to this request. */
 static int hear(uint64_t unique)
 {
@@ -489,9 +496,9 @@ TEST_WITH(while_no_node_works_requests_wait, set_up, tear_down)
 TEST_WITH(a_node_that_hangs_is_left_for_one_that_works, set_up, tear_down)
 {
     uint32_t node = asked_now();
-    assert_int_equal(hear(tell(FUSE_MKDIR, &node, sizeof(node))), 0); /* binds the mount */
+    assert_int_equal(hear(tell_mkdir()), 0); /* binds the mount */
     set(node, SILENT);
-    uint64_t change = tell(FUSE_MKDIR, &node, sizeof(node));
+    uint64_t change = tell_mkdir();
     T_EVENTUALLY(relay_probe(relay, 10, NULL) == -ERR_TIMEOUT); /* it may be busy */
     T_OK(relay_probe(relay, 10, NULL));
     assert_int_equal(hear(change), EIO);
@@ -502,7 +509,7 @@ TEST_WITH(a_node_that_hangs_is_kept_while_no_other_works, set_up, tear_down)
 {
     uint32_t node = asked_now();
     set_all(SILENT);
-    (void)tell(FUSE_MKDIR, &node, sizeof(node));
+    (void)tell_mkdir();
     T_EVENTUALLY(relay_probe(relay, 10, NULL) == -ERR_TIMEOUT);
     for (unsigned i = 0; i < 3; i++)
         T_ERR(ERR_TIMEOUT, relay_probe(relay, 10, NULL));
