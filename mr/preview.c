@@ -77,9 +77,11 @@ static bool spawn(const struct preview *p, const int fds[4], pid_t *ret)
 {
     g_autofree char *uid = g_strdup_printf("--uid=%u", p->who->uid ? p->who->uid : NOBODY);
     g_autofree char *gid = g_strdup_printf("--gid=%u", p->who->uid ? p->who->gid : NOBODY);
-    char *argv[5] = {(char *)"raftfs-task", (char *)"check"}, **arg = argv + 2, *env[] = {NULL};
+    char *argv[6] = {(char *)"raftfs-task", (char *)"check"}, **arg = argv + 2, *env[] = {NULL};
     posix_spawn_file_actions_t actions;
     posix_spawnattr_t attr;
+    if (!p->spec->old_rules)
+        *arg++ = (char *)"--new-rules";
     if (geteuid() == 0) {
         *arg++ = uid;
         *arg = gid;

@@ -126,7 +126,8 @@ static void job(struct walk *w, void *record)
     flag(w, &j->unprivileged);
     flag(w, &j->exact_tables);
     flag(w, &j->resumed);
-    zeros(w, 3);
+    flag(w, &j->new_rules);
+    zeros(w, 2);
     u64(w, &j->epoch);
     u64(w, &j->coordinator);
     u64(w, &j->submitted_ns);

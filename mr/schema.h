@@ -41,7 +41,7 @@
  * refused (-ERR_FORMAT), but for tasks of version 1, which have no `near`.
  *
  * A job record begins with 32 bytes at fixed places, for compares:
- *     0 u8 version   1 u8 state   2 u8[6] zero   8 u64 epoch   16 u64 coordinator   24 u64 time of submission
+ *     0 u8 version   1 u8 state   2 u8[6] flags   8 u64 epoch   16 u64 coordinator   24 u64 time of submission
  * An inbox begins with u8 version, u8[7] zero, u64 coordinator. Every change of a task compares
  * bytes 0..16 of its job (it is running, and it is this run); every change by a coordinator
  * compares bytes 0..24 (and nobody has taken over). A task record is only ever replaced under a
@@ -95,6 +95,7 @@ struct job_record {
     bool unprivileged; /* root has submitted it, but without its capabilities */
     bool exact_tables; /* set at submission; for records without it see mr/service/legacy_tables.h */
     bool resumed; /* mr/resume.h; an incremental job clears it at the end of the update */
+    bool new_rules; /* mr/rules.h */
     uint64_t epoch; /* the run's number: 1, 2, ..., and the stage of the job (mr/stage.h) */
     uint64_t coordinator;
     uint64_t submitted_ns, started_ns, ended_ns;

@@ -14,6 +14,7 @@
 #include "mr/own_snapshot.h"
 #include "mr/resume.h"
 #include "mr/stage.h"
+#include "mr/rules.h"
 
 #define WAIT_MS  20000
 #define CLEAN_MS 3000 /* that `wait` gives the coordinator to clean up; there may be none */
@@ -148,8 +149,7 @@ static const char readme[] =
 static struct job_progress progress_of_spec(const struct job_record *j)
 {
     struct spec *spec CLEANUP(spec_destroy) = NULL;
-    int rc = spec_parse_stage("spec", (const char *)j->spec.p, j->spec.n, stage_of(j->epoch), &spec,
-                              NULL);
+    int rc = job_parse_stage(j, stage_of(j->epoch), &spec, NULL);
     if (rc < 0)
         return (struct job_progress){.stages = 1};
     return (struct job_progress){.stages = spec->stages, .notes_reduces = text_notes_reduces(spec)};
@@ -299,7 +299,7 @@ static int plan_text(struct state *st, struct arena *a, struct bytes name,
     int rc = 0;
     for (unsigned i = 0, n = 1; i < n && rc == 0; i++) {
         struct spec *spec CLEANUP(spec_destroy) = NULL;
-        rc = spec_parse_stage("spec", (const char *)j->spec.p, j->spec.n, i, &spec, NULL);
+        rc = job_parse_stage(j, i, &spec, NULL);
         if (rc < 0)
             break;
         n = spec->stages;

@@ -195,6 +195,7 @@ static void submit_fill(struct submit *s, struct job_record *j)
     submit_fill_groups(s, j);
     j->unprivileged = j->uid == 0 && !capable_on_mount(s->who, CAP_DAC_OVERRIDE);
     j->exact_tables = true;
+    j->new_rules = !s->old_rules;
     j->umask = s->umask;
     j->has_umask = j->umask != JOB_USUAL_UMASK;
     j->submitted_ns = clock_wall_ns();

@@ -6,6 +6,7 @@
 #include "mr/destination.h"
 #include "mr/preview.h"
 #include "mr/side_inputs.h"
+#include "mr/rules.h"
 
 #include <errno.h>
 #include <string.h>
@@ -205,8 +206,10 @@ int submit_check_text(struct submit *s)
             "%s: not a valid job name (ASCII letters, digits, ._+@- and at most %d of them)",
             s->file, JOB_NAME_MAX);
     int rc = spec_parse(s->file, s->text, s->n, &spec, &s->msg);
-    if (rc == 0)
-        rc = submit_check_level(s, s->file, spec);
+    if (rc < 0)
+        return rc;
+    spec->old_rules = s->old_rules = !level_has_new_rules(client_level(s->st.client));
+    rc = submit_check_level(s, s->file, spec);
     if (rc == 0 && spec->after->len)
         rc = check_after(s, spec, &waits);
     if (rc == 0)

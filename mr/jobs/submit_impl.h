@@ -23,6 +23,7 @@ struct submit {
     uint32_t gid;     /* its group */
     uint32_t umask;   /* the submitter's */
     bool is_private;  /* its `output` is closed to some users (mr/job_acl.h) */
+    bool old_rules;   /* the text was checked under those (mr/rules.h) */
     char *text;
     size_t n;
     struct bytes preview;      /* of the input, for `mode: check`; in the arena */

@@ -95,6 +95,7 @@ static char **make_argv(const struct run *r, const struct task *t, const char *d
     g_ptr_array_add(v, g_strdup_printf("--partitions=%d", r->spec->reduce.text ? 1 : 0));
     g_ptr_array_add(v, g_strdup_printf("--directory=%s", dir));
     g_ptr_array_add(v, g_strdup("--side-files"));
+    g_ptr_array_add(v, g_strdup("--new-rules"));
     if (t->finds_headings) {
         g_ptr_array_add(v, g_strdup("--sample"));
         g_ptr_array_add(v, g_strdup("--headings"));

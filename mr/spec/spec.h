@@ -119,6 +119,7 @@ struct spec {
     /* That nodes must speak to read this text (cluster/base/level.h). No result may depend on it. */
     unsigned level;
     const char *below_level; /* what to write instead, if that is above LEVEL_OLDEST; static */
+    bool old_rules; /* the run follows those of 0.7.0 (mr/rules.h); the parser leaves it false */
     unsigned stage;    /* the one that this is about: 0, 1, ... */
     unsigned stages;   /* of the job */
     unsigned repeat;   /* stages that have the same text; 0: the key is not given */

@@ -26,7 +26,7 @@ struct arguments {
     char *spec_file, **groups, *directory, *cgroup;
     gint partitions, stage, legacy_tables, shm;
     gint64 uid, gid, budget;
-    gboolean raw, side_files, user_code, sample, local, headings, candidates, rank;
+    gboolean raw, side_files, user_code, sample, local, headings, candidates, rank, new_rules;
     bool map, start, check;
 };
 
@@ -55,6 +55,7 @@ static int parse_arguments(int argc, char **argv, struct arguments *a)
         {"tray", 0, 0, G_OPTION_ARG_INT, &a->shm, "shared memory for the input", "FD"},
         {"local", 0, 0, G_OPTION_ARG_NONE, &a->local, "no other machine reads the output", NULL},
         {"legacy-tables", 0, G_OPTION_FLAG_HIDDEN, G_OPTION_ARG_INT, &a->legacy_tables, NULL, NULL},
+        {"new-rules", 0, 0, G_OPTION_ARG_NONE, &a->new_rules, "not the rules of 0.7.0", NULL},
         {"raw", 0, 0, G_OPTION_ARG_NONE, &a->raw, "input is plain text", NULL},
         {"version", 0, 0, G_OPTION_ARG_NONE, &version, "print the version and exit", NULL},
         {NULL},
@@ -190,6 +191,8 @@ static int read_spec(struct task *t, const struct arguments *a)
     }
     if (rc == 0)
         rc = spec_parse_stage("spec", text, n, (unsigned)a->stage, &t->spec, &t->msg);
+    if (rc == 0) /* A worker of 0.7.0 starts this program once its package is upgraded. */
+        t->spec->old_rules = !a->new_rules && !a->raw;
     if (rc == 0 && a->legacy_tables) /* from a worker of 0.7.0 whose package was upgraded */
         rc = errmsg_set(&t->msg, -ERR_CONFIG,
                         "the node was upgraded, and reads tables differently from the other tasks "

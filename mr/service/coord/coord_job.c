@@ -17,6 +17,7 @@
 #include <errno.h>
 #include <string.h>
 #include "cluster/base/clock.h"
+#include "mr/rules.h"
 
 #define BLAMES_MAX 2 /* failed fetches until a map runs again */
 
@@ -371,8 +372,7 @@ static int job_step(struct coord *c, struct coord_job *j, uint64_t listed, bool 
     int rc = job_take_over(c, j);
     if (rc < 0)
         return rc;
-    rc = spec_parse_stage("spec", (const char *)j->rec.spec.p, j->rec.spec.n,
-                          stage_of(j->rec.epoch), &j->spec, &msg);
+    rc = job_parse_stage(&j->rec, stage_of(j->rec.epoch), &j->spec, &msg);
     if (rc < 0)
         return coord_fail(c, j, msg.text);
     if (j->rec.state != JOB_COMMITTING && job_has_legacy_tables(&j->rec)) {

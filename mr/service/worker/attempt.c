@@ -11,6 +11,7 @@
 #include "cluster/base/clock.h"
 #include "cluster/base/fd.h"
 #include "mr/service/legacy_tables.h"
+#include "mr/rules.h"
 
 #define REPORT_PAUSE_MS  200
 #define REMOVE_MS        2000
@@ -85,8 +86,7 @@ static int attempt_load(struct attempt *a)
         return errmsg_set(&a->msg, -ERR_BUSY, "jobs are turned off");
     if (job_has_legacy_tables(&a->rec))
         return wait_for_conversion(a);
-    rc = spec_parse_stage("spec", (const char *)a->rec.spec.p, a->rec.spec.n, stage_of(a->epoch),
-                          &a->spec, &a->msg);
+    rc = job_parse_stage(&a->rec, stage_of(a->epoch), &a->spec, &a->msg);
     if (rc == 0)
         rc = service_identity(a->s, &a->rec, &a->who, &a->msg);
     if (rc < 0)

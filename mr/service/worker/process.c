@@ -97,6 +97,8 @@ static char **make_argv(const struct attempt *a, const char *cgroup, int shm)
     g_ptr_array_add(v, g_strdup_printf("--directory=%s", a->scratch));
     if (a->spec->stage)
         g_ptr_array_add(v, g_strdup_printf("--stage=%u", a->spec->stage));
+    if (!a->spec->old_rules)
+        g_ptr_array_add(v, g_strdup("--new-rules"));
     if (a->sampling)
         g_ptr_array_add(v, g_strdup("--sample"));
     if (a->finds_headings)
