@@ -13,7 +13,7 @@
 
 _Static_assert(SETTING_TEXT_MAX >= DURATION_TEXT_MAX, "a duration fits");
 
-enum kind { POLICY, DURATION, RATE };
+enum kind { POLICY, ACCESS, DURATION, RATE };
 
 static const struct definition {
     const char *record;
@@ -22,6 +22,7 @@ static const struct definition {
     uint64_t standard, max;
 } definitions[SETTINGS] = {
     [SETTING_JOBS] = {SETTING_RECORDS "jobs", POLICY, "all", JOBS_ALL, JOBS_LISTED},
+    [SETTING_JOB_ACCESS] = {SETTING_RECORDS "job-access", ACCESS, "none", REACH_NONE, REACH_LISTED},
     [SETTING_HEAL_AFTER] = {SETTING_RECORDS "heal-after", DURATION, "never", 0, HEAL_AFTER_MAX_S},
     [SETTING_SNAPSHOT_RATE] = {SETTING_RECORDS "snapshot-rate", RATE, "auto", 0, MIB(1000)},
     [SETTING_SCRUB_PERIOD] = {SETTING_RECORDS "scrub-period", DURATION, "never", DAYS(30),
@@ -111,6 +112,15 @@ static int parse_rate(enum setting key, struct bytes text, uint64_t *ret, struct
     return 0;
 }
 
+static int parse_access(struct bytes text, uint64_t *ret, struct errmsg *msg)
+{
+    struct job_access a CLEANUP(job_access_finish) = {0};
+    const int err = job_access_parse(text, &a, msg);
+    if (err == 0)
+        *ret = a.all ? REACH_ALL : a.network || a.n_paths > 0 ? REACH_LISTED : REACH_NONE;
+    return err;
+}
+
 int setting_parse(enum setting key, struct bytes text, uint64_t *ret, struct errmsg *msg)
 {
     const struct definition *d = &definitions[key];
@@ -122,6 +132,8 @@ int setting_parse(enum setting key, struct bytes text, uint64_t *ret, struct err
         return parse_duration(key, text, ret, msg);
     if (d->kind == RATE)
         return parse_rate(key, text, ret, msg);
+    if (d->kind == ACCESS)
+        return parse_access(text, ret, msg);
     struct job_policy policy = {0};
     int err = job_policy_parse(text, &policy, msg);
     if (err == 0)
@@ -136,6 +148,8 @@ const char *setting_text(enum setting key, uint64_t value, char text[SETTING_TEX
         return d->zero;
     if (d->kind == POLICY)
         return value == JOBS_OFF ? "off" : "a list";
+    if (d->kind == ACCESS)
+        return value == REACH_ALL ? "all" : "a list";
     if (d->kind == DURATION)
         return duration_text(value, text);
     g_snprintf(text, SETTING_TEXT_MAX, "%" PRIu64 "M", (uint64_t)((value + KIB(512)) >> 20));

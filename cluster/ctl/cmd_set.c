@@ -28,6 +28,11 @@ static uint64_t deadline_of(const struct ctl *ctl)
     return clock_mono_ns() + ctl->timeout_s * UINT64_C(1000000000);
 }
 
+static bool is_list(enum setting key)
+{
+    return key == SETTING_JOBS || key == SETTING_JOB_ACCESS;
+}
+
 /* --- showing ---------------------------------------------------------------------------------- */
 
 static const char *text_of(struct arena *a, enum setting key, uint64_t value)
@@ -43,8 +48,7 @@ static struct report report_of(enum setting key, struct bytes stored, const stru
     uint64_t value = 0;
     if (stored.n > 0) {
         r.invalid = setting_parse(key, stored, &value, &why) < 0;
-        r.stored =
-            r.invalid || key == SETTING_JOBS ? printable_text(a, stored) : text_of(a, key, value);
+        r.stored = r.invalid || is_list(key) ? printable_text(a, stored) : text_of(a, key, value);
     }
     for (const struct answer *n = nodes->all; n < nodes->all + nodes->n; n++) {
         if (n->error < 0)
@@ -211,8 +215,9 @@ static int parse_value(enum setting key, const char *typed, GString *out, struct
         return 0;
     int err = setting_parse(key, bytes_str(typed), &value, msg);
     char plain[SETTING_TEXT_MAX];
-    if (err == 0) /* Nodes of LEVEL_OLDEST do not know all units of a size. */
-        g_string_append(out, key == SETTING_JOBS ? typed : setting_text(key, value, plain));
+    /* Nodes of LEVEL_OLDEST do not know all units of a size. And an empty list is stored as a word. */
+    if (err == 0)
+        g_string_append(out, is_list(key) && value ? typed : setting_text(key, value, plain));
     if (err == 0 || key != SETTING_JOBS)
         return err;
     err = resolve_names(typed, out, msg);

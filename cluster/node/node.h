@@ -68,6 +68,7 @@ struct node_config {
      * bytes a second, 0: the default. */
     uint64_t scrub_period_s, scrub_rate;
     uint64_t scrub_max_age_s, backup_max_age_s; /* only reported, for health checks; 0: no limit */
+    const char *job_access; /* valid (base/job_access.h), and borrowed for the node's life; NULL: none */
     /* Reads by leader lease (raft.h): by how many ticks the clocks of two nodes may differ over an
      * election time-out. */
     bool lease;
@@ -150,8 +151,8 @@ bool node_drained(const struct node *n);
 bool node_revoked(const struct node *n, uint64_t key);
 /* The node with this id was removed from the cluster. Any thread may ask. */
 bool node_knows_removed(const struct node *n, uint32_t id);
-/* Who may run jobs (base/settings.h). False: the node has just started, and does not know yet. Any thread
- * may ask. */
+/* Who may run jobs, and with what access (base/settings.h). False: the node has just started, and does not
+ * know yet. Any thread may ask. */
 struct job_policy;
 bool node_job_policy(const struct node *n, struct job_policy *ret);
 

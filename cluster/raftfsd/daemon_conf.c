@@ -17,7 +17,7 @@ static const char *const known_keys[] = {
     "zone",         "read-from",    "clock-drift",   "job-user",
     "job-slots",    "log-level",    "join",          "snapshot-rate",
     "groups",       "job-min-uid",  "http",          "machine-nodes",
-    "balance",      NULL,
+    "balance",      "job-access",   NULL,
 };
 
 /* Percent of the disk. On 1 TB that is a quarter of an hour of writes at 1 Gbit/s. */
@@ -258,7 +258,7 @@ static int parse_job_slots(struct daemon_conf *c, struct errmsg *msg)
 static int parse_rest(struct daemon_conf *c, struct errmsg *msg)
 {
     static const char *const levels[] = {"error", "warn", "info", "debug"};
-    uint64_t shards = SHARDS_DEFAULT, rate = 0, groups = 0;
+    uint64_t shards = SHARDS_DEFAULT, rate = 0, groups = 0, reach = 0;
     uint64_t log_share = LOG_SHARE_DEFAULT;
     /* A private store has only this machine's own users: no other machine can speak for one. */
     uint64_t min_uid = c->ca ? JOB_MIN_UID_DEFAULT : 1;
@@ -275,6 +275,8 @@ static int parse_rest(struct daemon_conf *c, struct errmsg *msg)
         err = conf_number(c->conf, "job-min-uid", 1, UINT32_MAX, msg, &min_uid);
     if (err == 0)
         err = conf_setting(c->conf, SETTING_SNAPSHOT_RATE, msg, &rate);
+    if (err == 0)
+        err = conf_setting(c->conf, SETTING_JOB_ACCESS, msg, &reach);
     if (err < 0)
         return err;
     c->shards = (uint16_t)shards;
@@ -287,6 +289,7 @@ static int parse_rest(struct daemon_conf *c, struct errmsg *msg)
     c->job_min_uid = (uint32_t)min_uid;
     c->snapshot_tick_bytes = (unsigned)(rate * TICK_MS / 1000);
     c->job_user = conf_get(c->conf, "job-user");
+    c->job_access = conf_get(c->conf, "job-access");
     c->http = conf_get(c->conf, "http");
     const struct conf_entry *from = conf_next(c->conf, "read-from", NULL); /* for its tasks */
     if (from && strcmp(from->value, "leader") != 0 && strcmp(from->value, "any") != 0)

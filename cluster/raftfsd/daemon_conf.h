@@ -35,6 +35,7 @@ struct daemon_conf {
     unsigned lease_drift_ticks;
     uint64_t store_cache_mib;     /* 0: it follows the size of the stores */
     const char *job_user;         /* NULL: nobody */
+    const char *job_access;       /* NULL: none */
     unsigned job_slots;           /* 0: one for each processor */
     uint32_t job_min_uid;         /* users below it, but for root, run no jobs */
     unsigned log_share;           /* percent of the disk */

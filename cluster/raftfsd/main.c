@@ -275,6 +275,7 @@ static int start_node(struct daemon *d, const struct options *o, struct errmsg *
         .scrub_rate = c->scrub_rate,
         .scrub_max_age_s = c->scrub_max_age_s,
         .backup_max_age_s = c->backup_max_age_s,
+        .job_access = c->job_access,
         .log_share = c->log_share,
         .write_once_bytes = c->write_once ? WRITE_ONCE_BYTES : 0,
         .snapshot_tick_bytes = c->snapshot_tick_bytes,

@@ -70,6 +70,14 @@ bool service_starts_tasks(const struct mr_service *s)
     return get_policy(s, &p) && p.access != JOBS_OFF;
 }
 
+void service_job_access(const struct mr_service *s, struct job_access *ret)
+{
+    struct job_policy p;
+    struct errmsg why;
+    if (!get_policy(s, &p) || job_access_parse(bytes_str(p.job_access), ret, &why) < 0)
+        *ret = (struct job_access){0};
+}
+
 uint32_t service_local_gid(const struct mr_service *s, uint32_t uid, uint32_t gid)
 {
     struct passwd pw, *found = NULL;

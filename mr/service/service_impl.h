@@ -80,6 +80,9 @@ NODISCARD int service_admit(const struct mr_service *s, const struct job_record 
 /* False while jobs are off, or the setting is unknown. That fails no task: this node may just not have
  * heard yet that they are allowed again. */
 bool service_starts_tasks(const struct mr_service *s);
+/* The setting `job-access` as it is now; job_access_finish it. It allows nothing while it is unknown. */
+struct job_access;
+void service_job_access(const struct mr_service *s, struct job_access *ret);
 /* The group that a command of `uid` gets for the submitter's group `gid`. A group of the system,
  * such as disk or docker, is as good as root, and only the host of the mount says that the user is
  * in it. So the command gets it only if the user is in it on this node, too; else it gets the job

@@ -344,6 +344,8 @@ nodes_start() {
 # What to put before a command so that it runs where X (n1 .., c) lives.
 ns_exec() { [ -z "$namespaces" ] || echo "ip netns exec $net_tag.$1"; }
 ctl() { $(ns_exec c) raftfsctl -c "$T/cluster/admin.conf" "$@"; }
+# Lets the commands of jobs read and write these paths, such as $T, and no others. They must exist when a task starts.
+jobs_may_use() { ctl set job-access "$(printf '%s:rw ' "$@")" >/dev/null || fail "raftfsctl set job-access"; }
 slow_disk_finding='^n[0-9]*: its disk takes .* ms for a '
 health() (
     report=$(ctl health)

@@ -15,7 +15,8 @@ struct settings {
     raft_index applied; /* by group 0, when they were read */
     _Atomic bool known;
     pthread_mutex_t lock;
-    struct job_policy jobs; /* lock */
+    struct job_policy jobs; /* lock; without job_access */
+    char *job_access;       /* lock; the record's value, if it applies */
 };
 
 void settings_init(struct node *n)
@@ -27,12 +28,29 @@ void settings_init(struct node *n)
 void settings_finish(struct node *n)
 {
     pthread_mutex_destroy(&n->settings->lock);
+    g_free(n->settings->job_access);
     g_free(n->settings);
+}
+
+static const char *configured_access(const struct node_config *c)
+{
+    return c->job_access ? c->job_access : "";
+}
+
+static uint64_t configured_reach(const struct node_config *c)
+{
+    struct errmsg why;
+    uint64_t reach;
+    const int err =
+        setting_parse(SETTING_JOB_ACCESS, bytes_str(configured_access(c)), &reach, &why);
+    return err == 0 ? reach : REACH_NONE;
 }
 
 static uint64_t configured(const struct node_config *c, enum setting key)
 {
     switch (key) {
+    case SETTING_JOB_ACCESS:
+        return configured_reach(c);
     case SETTING_HEAL_AFTER:
         return c->heal_after_s;
     case SETTING_SNAPSHOT_RATE:
@@ -70,6 +88,8 @@ bool node_job_policy(const struct node *n, struct job_policy *ret)
         return false;
     pthread_mutex_lock(&s->lock);
     *ret = s->jobs;
+    g_strlcpy(ret->job_access, s->job_access ? s->job_access : configured_access(&n->config),
+              sizeof(ret->job_access));
     pthread_mutex_unlock(&s->lock);
     return true;
 }
@@ -100,6 +120,14 @@ static void adopt_job_policy(struct settings *s, const struct kv_record *r)
     pthread_mutex_unlock(&s->lock);
 }
 
+static void adopt_job_access(struct settings *s, const struct kv_record *valid)
+{
+    pthread_mutex_lock(&s->lock);
+    g_free(s->job_access);
+    s->job_access = valid ? g_strndup((const char *)valid->value.p, valid->value.n) : NULL;
+    pthread_mutex_unlock(&s->lock);
+}
+
 /* r is NULL if the setting was removed. */
 static void adopt(struct node *n, enum setting key, const struct kv_record *r)
 {
@@ -111,6 +139,8 @@ static void adopt(struct node *n, enum setting key, const struct kv_record *r)
     o->applies = valid;
     if (key == SETTING_JOBS)
         adopt_job_policy(n->settings, r);
+    if (key == SETTING_JOB_ACCESS)
+        adopt_job_access(n->settings, valid ? r : NULL);
     if (valid)
         node_log(n, LOG_INFO, "setting key=%s value=%.*s overrides=%s", setting_name(key),
                  (int)r->value.n, (const char *)r->value.p,

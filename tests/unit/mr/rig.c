@@ -93,8 +93,23 @@ static int fetch(void *ctx, uint32_t node, const struct msg_fetch *m, struct enc
 
 static bool policy(void *ctx, struct job_policy *ret)
 {
-    *ret = (struct job_policy){.access = ((struct rig *)ctx)->jobs_off ? JOBS_OFF : JOBS_ALL};
+    const struct rig *r = ctx;
+    const char *job_access = r->job_access;
+    *ret = (struct job_policy){.access = r->jobs_off ? JOBS_OFF : JOBS_ALL};
+    g_strlcpy(ret->job_access, job_access ? job_access : "", sizeof(ret->job_access));
     return true;
+}
+
+void rig_allow(struct rig *r, const char *path)
+{
+    struct job_access a CLEANUP(job_access_finish) = {0};
+    struct errmsg msg;
+    const char *before = r->job_access;
+    T_OK_MSG(job_access_parse(bytes_str(before ? before : ""), &a, &msg), &msg);
+    assert_true(job_access_add(&a, path, true));
+    g_autofree char *text = job_access_text(&a);
+    assert_true(strlen(text) <= JOB_ACCESS_TEXT_MAX);
+    r->job_access = g_intern_string(text);
 }
 
 static bool drained(void *ctx, uint32_t node)

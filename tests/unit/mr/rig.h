@@ -24,6 +24,7 @@ struct rig {
     unsigned leader;                        /* 0: none */
     _Atomic bool drained[RIG_NODES + 1];
     _Atomic bool jobs_off;
+    const char *_Atomic job_access; /* the setting; NULL: its default */
     _Atomic unsigned refuse; /* the node whose next client is refused; 0: none */
 };
 
@@ -34,6 +35,9 @@ void rig_lead(struct rig *r, unsigned node); /* moves leadership; 0: nobody lead
 void rig_stop(struct rig *r, unsigned node); /* its spills are gone with it */
 void rig_start(struct rig *r, unsigned node);
 void rig_restart(struct rig *r, unsigned node); /* starts it on the directory that it had */
+
+/* Lets commands read and write this path of the node, besides what job_access has. */
+void rig_allow(struct rig *r, const char *path);
 
 /* The sessions of all services end, as if they had expired. Not while one is being stopped. */
 void rig_expire(struct rig *r);
