@@ -45,8 +45,8 @@ gnutls = dependency('gnutls') # what libmicrohttpd speaks TLS with
 
 subdir('cluster')
 subdir('fs')
-subdir('cluster/ctl') # it repairs the files of a damaged backup
 subdir('mr')
+subdir('cluster/ctl') # it repairs the files of a damaged backup, and lists jobs
 subdir('mr/local')
 
 # The two mains wire everything together, so they come last.

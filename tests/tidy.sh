@@ -68,6 +68,7 @@ allow() { # FOLDER: sets $allowed
         [ "$file:$included" != cluster/ctl/cmd_restore.c:fs/salvage/salvage.h ] || continue # so does this
         [ "$file:$included" != cluster/ctl/lost_files.c:fs/salvage/damaged_files.h ] || continue
         [ "$file:$included" != cluster/ctl/cmd_removed.c:fs/salvage/path_inodes.h ] || continue
+        [ "$file:$included" != cluster/ctl/cmd_upgrade.c:mr/jobs/old_runs.h ] || continue
         [ "$file:$included" != mr/preview.c:mr/task/taskio.h ] || continue # it starts that program
         layer_of "$file" && allow "$layer"
         layer_of "$included"

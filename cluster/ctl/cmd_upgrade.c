@@ -10,6 +10,7 @@
 #include "cluster/ctl/roll/claim.h"
 #include "cluster/ctl/roll/roll.h"
 #include "cluster/survey/records.h"
+#include "mr/jobs/old_runs.h"
 
 #define POLL_US 200000
 /* The session of an older program that was killed has to time out first. */
@@ -163,6 +164,23 @@ static void print_json(const struct status_level *l)
     json_finish(&j);
 }
 
+/* The administrator must set job-access for them before the level rises. */
+static void print_jobs(const struct upgrade *u)
+{
+    g_autoptr(GPtrArray) names = g_ptr_array_new_with_free_func(g_free);
+    const int err = old_runs_with_user_code(u->client, u->survey_ms, names);
+    if (err < 0)
+        printf("The jobs cannot be listed: %s\n", err_text(err));
+    if (err < 0 || names->len == 0)
+        return;
+    printf("From level %u on, the commands of jobs are confined; see job-access in "
+           "raftfs-upgrade(7).\n"
+           "These unfinished or incremental jobs have commands:\n",
+           LEVEL_11);
+    for (guint i = 0; i < names->len; i++)
+        printf("  %s\n", (const char *)names->pdata[i]);
+}
+
 static void print_text(const struct upgrade *u)
 {
     g_autoptr(GString) line = g_string_new(NULL);
@@ -190,6 +208,8 @@ static void print_text(const struct upgrade *u)
                LEVEL_OLDEST);
     else if (u->level.held)
         printf("Programs can go back to a version of this level until: raftfsctl upgrade finish\n");
+    if (u->level.level == LEVEL_OLDEST)
+        print_jobs(u);
 }
 
 static int roll(struct ctl *ctl, const struct roll_options *o, bool as_json)

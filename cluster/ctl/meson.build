@@ -34,5 +34,5 @@ raftfsctl = executable('raftfsctl',
   'placement/rebalance.c', 'placement/rebalance_auto.c', 'placement/rehome.c', 'placement/vacate.c',
   'rescue/cmd_rescue.c', ctl_remote_sources, ctl_roll_sources,
   include_directories: root, implicit_include_directories: false,
-  dependencies: [activity_dep, setup_dep, ctl_dump_dep, backup_dep, fs_dep, survey_dep, client_dep, base_dep, version_dep, libmount],
+  dependencies: [activity_dep, setup_dep, ctl_dump_dep, backup_dep, mr_dep, fs_dep, survey_dep, client_dep, base_dep, version_dep, libmount],
   install: true, install_dir: get_option('sbindir'))

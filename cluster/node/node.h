@@ -144,6 +144,8 @@ void node_leave(struct node *n, void (*left)(void *ctx), void *ctx);
 /* The cluster's feature level as far as it may be used here: sent to members and clients, logged,
  * stored (base/level.h). Never goes down. */
 unsigned node_level(const struct node *n);
+/* This node leads group 0, whose level is below LEVEL_NEWEST and is not about to rise. Any thread may ask. */
+bool node_level_stays(const struct node *n);
 
 /* Its machine is about to be stopped (member/drain.h). Any thread may ask. */
 bool node_drained(const struct node *n);

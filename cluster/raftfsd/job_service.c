@@ -267,6 +267,11 @@ static bool get_policy(void *ctx, struct job_policy *ret)
     return node_job_policy(ctx, ret);
 }
 
+static bool level_stays(void *ctx)
+{
+    return node_level_stays(ctx);
+}
+
 /* raftfs-task: installed under libexec beside us, else in the build tree. */
 static char *find_task(void)
 {
@@ -342,6 +347,7 @@ int job_service_start(const struct daemon_conf *conf, const char *conf_path, str
                                    .log = on_log,
                                    .drained = is_drained,
                                    .policy = get_policy,
+                                   .level_stays = level_stays,
                                    .ctx = node};
     int r = 0;
 

@@ -43,6 +43,8 @@ struct mr_service_options {
     bool (*drained)(void *ctx, uint32_t node);
     /* Who may run jobs (base/settings.h); false: that is not known yet. From any thread; NULL: all may. */
     bool (*policy)(void *ctx, struct job_policy *ret);
+    /* On the leader: the feature level is not about to rise. From any thread; NULL: it never is. */
+    bool (*level_stays)(void *ctx);
     void *ctx;
     unsigned tick_ms;  /* heartbeat; 0: 500 */
     unsigned lease_ms; /* a worker silent for so long is lost; 0: 5000 */

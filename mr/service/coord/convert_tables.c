@@ -34,43 +34,12 @@ static int discard_stages(struct coord *c, struct coord_job *j)
     return rc < 0 ? rc : job_clean(&c->state, c->door->volume, j->name, &last);
 }
 
-/* Attempt numbers go on, so no attempt that has begun can win afterwards. A slot that takes its next task
- * meanwhile changes a record that is stored here, too (worker/hand_over.c). */
-static int restart_tasks(struct coord *c, const struct coord_job *j, enum task_kind kind)
-{
-    struct state_task *tasks = NULL, *batch[STATE_BATCH];
-    size_t n = 0, in_batch = 0;
-    int rc = state_some_tasks(&c->state, &c->arena, j->name, j->rec.epoch, kind, 0, UINT32_MAX,
-                              &tasks, &n);
-    for (size_t i = 0; i < n && rc == 0; i++) {
-        if (tasks[i].rec.n_attempts > 0) {
-            task_restart(&tasks[i].rec);
-            batch[in_batch++] = &tasks[i];
-        }
-        if (in_batch == STATE_BATCH || (in_batch > 0 && i + 1 == n)) {
-            rc = state_put_tasks(&c->state, j->name, &j->rec, JOB_HEAD_COORD, batch, in_batch);
-            in_batch = 0;
-        }
-    }
-    return rc;
-}
-
-/* The next listing comes at once, and is compared with the task records. */
-static int ask_for_update(struct coord *c, struct coord_job *j)
-{
-    struct incremental k;
-    const int rc = incremental_load(c, j, &k);
-    k.inputs = BYTES_NONE;
-    k.next_ns = 0;
-    return rc < 0 ? rc : incremental_store(c, j, &k, false);
-}
-
 static int discard_tasks(struct coord *c, struct coord_job *j)
 {
-    int rc = restart_tasks(c, j, TASK_MAP);
+    int rc = coord_restart_tasks(c, j, TASK_MAP);
     if (rc == 0)
-        rc = restart_tasks(c, j, TASK_REDUCE);
-    return rc == 0 && incremental_has_result(j) ? ask_for_update(c, j) : rc;
+        rc = coord_restart_tasks(c, j, TASK_REDUCE);
+    return rc == 0 && incremental_has_result(j) ? incremental_ask_for_update(c, j) : rc;
 }
 
 /* The tasks read the headings again. But an incremental job must keep the order of its columns, although its first

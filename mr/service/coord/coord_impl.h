@@ -122,6 +122,11 @@ NODISCARD int coord_step(struct coord *c, struct bytes name, uint64_t listed, bo
 NODISCARD int coord_store(struct coord *c, struct coord_job *j);
 /* Stores the tasks that were changed, in batches. */
 NODISCARD int coord_store_tasks(struct coord *c, struct coord_job *j);
+/* Discards what all tasks of this kind have done. */
+NODISCARD int coord_restart_tasks(struct coord *c, const struct coord_job *j, enum task_kind kind);
+/* Deletes the job's rows in [lo, hi), while its record has j->version. */
+NODISCARD int coord_delete_rows(struct coord *c, const struct coord_job *j, struct bytes lo,
+                                struct bytes hi);
 /* The job has failed, for this reason or because of this task. */
 NODISCARD int coord_fail(struct coord *c, struct coord_job *j, const char *text);
 NODISCARD int coord_fail_task(struct coord *c, struct coord_job *j, const struct state_task *t);

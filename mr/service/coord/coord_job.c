@@ -11,6 +11,7 @@
 #include "mr/service/coord/job_snapshot.h"
 #include "mr/service/coord/superseded_files.h"
 #include "mr/service/header_row.h"
+#include "mr/service/coord/adopt_rules.h"
 #include "mr/service/legacy_tables.h"
 #include "mr/stage.h"
 
@@ -379,6 +380,12 @@ static int job_step(struct coord *c, struct coord_job *j, uint64_t listed, bool 
         *ret_again = true;
         return convert_tables(c, j);
     }
+    if (adopt_rules_is_due(c, j)) {
+        *ret_again = true;
+        return adopt_rules(c, j);
+    }
+    if (adopt_rules_is_near(c, j))
+        return 0;
     rc = job_snapshot_step(c, j);
     if (rc < 0)
         return rc;

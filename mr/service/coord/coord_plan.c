@@ -15,8 +15,6 @@
 #include <string.h>
 #include "cluster/base/clock.h"
 
-#define DELETES_PER_TXN 1000
-
 size_t plan_put_task(struct txn *t, struct coord *c, struct coord_job *j,
                      const struct task_record *r)
 {
@@ -118,18 +116,9 @@ int plan_begin_records(struct coord *c, struct coord_job *j)
  * coordinator. */
 static int delete_records(struct coord *c, struct coord_job *j, char table)
 {
-    struct bytes lo, hi, key = key_job(&c->arena, c->state.shards, j->name);
+    struct bytes lo, hi;
     key_tasks_range(&c->arena, c->state.shards, table, j->name, j->rec.epoch, &lo, &hi);
-    for (;;) {
-        struct txn t CLEANUP(txn_finish) = {0};
-        txn_version(&t, key, j->version);
-        txn_delete_range(&t, lo, hi, DELETES_PER_TXN);
-        int rc = txn_run(c->state.client, &t, c->state.patience_ms, c->state.cancel);
-        if (rc < 0)
-            return rc;
-        if (!t.reply.n_deleted || t.reply.deleted[0].value < DELETES_PER_TXN)
-            return 0;
-    }
+    return coord_delete_rows(c, j, lo, hi);
 }
 
 /* Without side files no record is written. */

@@ -6,6 +6,8 @@
 #include "cluster/base/clock.h"
 #include "mr/resume.h"
 
+#define DELETES_PER_TXN 1000
+
 int coord_store(struct coord *c, struct coord_job *j)
 {
     return state_put_job(&c->state, j->name, &j->rec, j->version);
@@ -29,6 +31,42 @@ int coord_store_tasks(struct coord *c, struct coord_job *j)
     if (rc == 0 && n)
         rc = state_put_tasks(&c->state, j->name, &j->rec, JOB_HEAD_COORD, batch, n);
     return rc;
+}
+
+/* Attempt numbers go on, so no attempt that has begun can win afterwards. A slot that takes its next task
+ * meanwhile changes a record that is stored here, too (worker/hand_over.c). */
+int coord_restart_tasks(struct coord *c, const struct coord_job *j, enum task_kind kind)
+{
+    struct state_task *tasks = NULL, *batch[STATE_BATCH];
+    size_t n = 0, in_batch = 0;
+    int rc = state_some_tasks(&c->state, &c->arena, j->name, j->rec.epoch, kind, 0, UINT32_MAX,
+                              &tasks, &n);
+    for (size_t i = 0; i < n && rc == 0; i++) {
+        if (tasks[i].rec.n_attempts > 0) {
+            task_restart(&tasks[i].rec);
+            batch[in_batch++] = &tasks[i];
+        }
+        if (in_batch == STATE_BATCH || (in_batch > 0 && i + 1 == n)) {
+            rc = state_put_tasks(&c->state, j->name, &j->rec, JOB_HEAD_COORD, batch, in_batch);
+            in_batch = 0;
+        }
+    }
+    return rc;
+}
+
+int coord_delete_rows(struct coord *c, const struct coord_job *j, struct bytes lo, struct bytes hi)
+{
+    const struct bytes key = key_job(&c->arena, c->state.shards, j->name);
+    for (;;) {
+        struct txn t CLEANUP(txn_finish) = {0};
+        txn_version(&t, key, j->version);
+        txn_delete_range(&t, lo, hi, DELETES_PER_TXN);
+        int rc = txn_run(c->state.client, &t, c->state.patience_ms, c->state.cancel);
+        if (rc < 0)
+            return rc;
+        if (!t.reply.n_deleted || t.reply.deleted[0].value < DELETES_PER_TXN)
+            return 0;
+    }
 }
 
 /* Ends the job as failed. Takes over `text`, which becomes the error file. */

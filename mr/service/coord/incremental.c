@@ -103,6 +103,15 @@ int incremental_store(struct coord *c, struct coord_job *j, const struct increme
     return txn_run(c->state.client, &t, c->state.patience_ms, c->state.cancel);
 }
 
+int incremental_ask_for_update(struct coord *c, struct coord_job *j)
+{
+    struct incremental k;
+    const int rc = incremental_load(c, j, &k);
+    k.inputs = BYTES_NONE;
+    k.next_ns = 0;
+    return rc < 0 ? rc : incremental_store(c, j, &k, false);
+}
+
 int incremental_note_age(struct coord *c, const struct coord_job *j)
 {
     struct mr_result r = {.failed = j->rec.error.n > 0};

@@ -65,6 +65,8 @@ NODISCARD int incremental_load(struct coord *c, const struct coord_job *j, struc
 /* Stores it, with j->rec if and_job is set, provided that the job's version is unchanged. */
 NODISCARD int incremental_store(struct coord *c, struct coord_job *j, const struct incremental *k,
                                 bool and_job);
+/* The next listing comes at once, and is compared with the task records. */
+NODISCARD int incremental_ask_for_update(struct coord *c, struct coord_job *j);
 /* Notes the age of the job's result for the metrics. */
 NODISCARD int incremental_note_age(struct coord *c, const struct coord_job *j);
 /* The size of a map task's output in arbitrary units, as far as its input tells. At least 1. */

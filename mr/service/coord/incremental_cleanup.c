@@ -29,6 +29,8 @@ static uint32_t first_current(const struct cleanup *t, char kind, uint32_t task)
     const struct coord_job *j = t->j;
     if (kind == TASK_MAP)
         return task < j->rec.maps ? task_first_current(&j->maps[task].rec) : 0;
+    if (kind == TASK_REDUCE && task >= j->rec.reduces && spec_runs(&j->spec->reduce))
+        return UINT32_MAX; /* dropped by adopt_rules; a command never gets more partitions */
     return kind == TASK_REDUCE && task < j->rec.reduces ? task_first_current(&j->reduces[task].rec)
                                                         : 0;
 }

@@ -492,6 +492,8 @@ static int apply(struct update *u, struct incremental *k, uint64_t began, bool r
         begin |= has_changed(u, t);
         renamed |= is_renamed(u, t);
     }
+    for (size_t t = 0; t < u->n_reduces; t++)
+        begin |= !u->reduces[t].rec.winner;
     int rc = begin || renamed ? change_records(u) : 0;
     if (rc < 0)
         return rc;

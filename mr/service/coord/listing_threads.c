@@ -309,6 +309,12 @@ void search_keep_snapshot(struct coord *c, const struct coord_job *j)
     search_find(c, j, &busy)->snapshot_kept = true;
 }
 
+void search_cancel(struct coord *c, const struct coord_job *j)
+{
+    bool busy;
+    g_ptr_array_remove(c->searches, search_find(c, j, &busy));
+}
+
 void search_turn(struct coord *c)
 {
     for (guint i = c->searches->len; i-- > 0;) {

@@ -41,6 +41,8 @@ const struct search_result *search_in_snapshot(struct coord *c, const struct coo
                                                const struct volume_caller *who);
 /* The job's record may name that snapshot now. Otherwise it is removed with the search. */
 void search_keep_snapshot(struct coord *c, const struct coord_job *j);
+/* Ends the job's search, if it has one, so that the next begins afresh. */
+void search_cancel(struct coord *c, const struct coord_job *j);
 /* At the end of a turn: ends the searches whose result was taken, and those that the turn did not
  * ask for. */
 void search_turn(struct coord *c);
