@@ -46,14 +46,22 @@ int backup_settings_fetch(struct client *c, unsigned timeout_ms, struct arena *a
     return 0;
 }
 
+static char *shell_word(struct bytes value)
+{
+    g_autofree char *text = g_strndup((const char *)value.p, value.n);
+    return text[strspn(text, G_CSET_a_2_z G_CSET_A_2_Z G_CSET_DIGITS ",@")] ? g_shell_quote(text)
+                                                                            : TAKE(text);
+}
+
 /* The arguments of raftfsctl that would set it. */
 static char *command_of(const struct kv_record *r)
 {
     const size_t skip = strlen(SETTING_RECORDS);
-    if (!is_schedule(r))
-        return g_strdup_printf("set %.*s %.*s", (int)(r->name.n - skip),
-                               (const char *)r->name.p + skip, (int)r->value.n,
-                               (const char *)r->value.p);
+    if (!is_schedule(r)) {
+        g_autofree char *value = shell_word(r->value);
+        return g_strdup_printf("set %.*s %s", (int)(r->name.n - skip),
+                               (const char *)r->name.p + skip, value);
+    }
     g_autofree struct snapshot_catalog *catalog = g_new(struct snapshot_catalog, 1);
     GString *text = g_string_new("snapshot schedule ");
     snapshot_catalog_read(r, 1, catalog);
@@ -63,8 +71,9 @@ static char *command_of(const struct kv_record *r)
 
 static bool is_due(const struct kv_record *r, enum restore_phase phase)
 {
-    return is_carried(r) &&
-           bytes_eq(r->name, bytes_str(setting_record(SETTING_JOBS))) == (phase == BEFORE_DATA);
+    const bool binds_jobs = bytes_eq(r->name, bytes_str(setting_record(SETTING_JOBS))) ||
+                            bytes_eq(r->name, bytes_str(setting_record(SETTING_JOB_ACCESS)));
+    return is_carried(r) && binds_jobs == (phase == BEFORE_DATA);
 }
 
 /* -ERR_FAILED: the record has another value. */

@@ -11,7 +11,8 @@
 NODISCARD int backup_settings_fetch(struct client *c, unsigned timeout_ms, struct arena *a,
                                     struct saved_settings *ret, struct errmsg *msg);
 
-/* `jobs` must hold before the first job is restored. The schedule would take snapshots of incomplete files. */
+/* `jobs` and `job-access` must hold before the first job is restored. The schedule would take snapshots of
+ * incomplete files. */
 enum restore_phase { BEFORE_DATA, AFTER_DATA };
 
 /* Sets those of this phase, unless the cluster has a value of its own. Standard error gets a line for each, so after

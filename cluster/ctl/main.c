@@ -102,6 +102,8 @@ static const struct ctl_command commands[] = {
     {"set", "[KEY [VALUE]]", "show the settings, or change one on all nodes",
      "A setting applies at once, and overrides the nodes' files. The VALUE default removes it.\n"
      "set jobs all|off|USER,@GROUP...    who may run jobs, and so commands on the nodes\n"
+     "set job-access none|all|network|'LIST'\n"
+     "                                   what commands may use there: 'network /apps /scratch:rw'\n"
      "set heal-after DURATION|never      when the replicas of a node that is down are rebuilt\n"
      "set snapshot-rate SIZE|auto        bandwidth of repairs and moves, per second\n"
      "set scrub-period DURATION|never    how often all data is verified\n"

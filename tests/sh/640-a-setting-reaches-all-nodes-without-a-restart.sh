@@ -5,7 +5,7 @@
 # the keys of the others' files.
 . "$(dirname "$0")/lib.sh"
 raftfsctl init "$T/cluster" --nodes 3 --port "$(free_port 3)" --groups 0 >init.log || fail "raftfsctl init"
-printf 'scrub-rate 1G\njob-min-uid 2000\n' >>cluster/n2.conf
+printf 'scrub-rate 1G\njob-min-uid 2000\njob-access network /apps\n' >>cluster/n2.conf
 nodes_start 3
 await_level cluster
 finds() { ctl health | grep "$1"; }
@@ -15,6 +15,7 @@ say "each value is shown with its origin"
 same "$(ctl set heal-after)" "heal-after 30m (in n1.conf, n2.conf, n3.conf)" "the files agree"
 same "$(ctl set scrub-rate)" "scrub-rate varies (1024M in n2.conf; otherwise 16M)" "the files differ"
 same "$(ctl set | head -n 1)" "jobs all (the default)" "the first line"
+same "$(ctl set job-access)" "job-access varies (a list in n2.conf; otherwise none)" "a list in a file"
 
 say "mistakes are named, and change nothing"
 expect_fail ctl set heal-afer 1h -- 'did you mean "heal-after"'
@@ -23,7 +24,12 @@ expect_fail ctl set heal-after '' -- "a number with a unit"
 expect_fail ctl set store-cache 1G -- "each node's file"
 expect_fail ctl set jobs of -- 'no user "of"'
 expect_fail raftfsctl -c cluster/client.conf set jobs off -- "administrator"
+expect_fail ctl set job-access 'network apps' -- '"apps" is neither network nor a path'
+expect_fail raftfsctl -c cluster/client.conf set job-access all -- "administrator"
 ctl set --json | jq -e 'all(.[]; .set == null)' || fail "something is set: $(ctl set)"
+
+say "an empty list overrides the files, too"
+same "$(ctl set job-access '')" "job-access none (overrides a list in n2.conf)" "the answer"
 
 say "a listed user whom a node refuses is named"
 ctl set jobs 1500 2>&1 | grep "excludes uid 1500 on n2:" && ctl set jobs default || fail "no warning"

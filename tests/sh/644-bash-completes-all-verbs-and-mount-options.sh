@@ -23,6 +23,7 @@ for command in $commands; do
     same "$(offers raftfsctl "$command" '')" "$verbs" "verbs of $command"
 done
 same "$(offers raftfsctl --conf = admin.conf set --timeout 5 jobs '')" "all default off" "values"
+same "$(offers raftfsctl set job-access '')" "all default network none" "values of job-access"
 same "$(offers raftfsctl -c '')" "" "in place of a file"
 same "$(offers raftfsctl upgrade --j)" --json "options"
 PATH=$bin/mr/local:$PATH

@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: cluster/backup
-# A restore applies `jobs` before any data, and the other settings and the snapshot schedule at its end.
+# A restore applies `jobs` and `job-access` before any data, and the other settings and the snapshot schedule at its end.
 . "$(dirname "$0")/lib.sh"
 new_cluster() {
     node_end 1
@@ -15,7 +15,7 @@ cluster_start 1
 await_level cluster
 head -c 500000 /dev/urandom | ctl put 9:key - || fail "put"
 { ctl set scrub-max-age 99d && ctl backup b && ctl set scrub-max-age default &&
-    ctl set jobs off && ctl set heal-after 7m && ctl set scrub-period 9d &&
+    ctl set jobs off && ctl set job-access 'network ~/a' && ctl set heal-after 7m && ctl set scrub-period 9d &&
     ctl snapshot schedule hourly=24 daily=30 && ctl backup b && ctl backup - >piped; } >made.log || fail "set and back up"
 ctl backup later >/dev/null || fail "backup"
 
@@ -38,16 +38,17 @@ rm "pruned/$later" && damage pruned/*.part.settings 30
 raftfsctl backup prune --keep 1 pruned >/dev/null || fail "prune"
 same "$(echo pruned/*Z.*)" "pruned/${later%.settings}" "what is left"
 
-say "a restore that stops halfway has set only jobs"
+say "a restore that stops halfway has set only those of jobs"
 cp -r b bad-data && damage bad-data/*.full 250000
 expect_fail ctl restore bad-data -- "is damaged"
-is_set jobs off && ! is_set heal-after 7m || fail "$(ctl set)"
+is_set jobs off && is_set job-access 'network ~/a' && ! is_set heal-after 7m || fail "$(ctl set)"
 ctl snapshot schedule | grep hourly && fail "the schedule has begun"
 
 say "a complete one has those of the newest backup, except what the new cluster was given"
 ctl set scrub-period 3d >/dev/null && ctl restore b >restore.log 2>&1 || fail "restore"
 is_set jobs off && is_set heal-after 7m && is_set scrub-period 3d && ! is_set scrub-max-age 99d || fail "$(ctl set)"
 grep -q "skipped.*: set scrub-period 9d" restore.log || fail "it does not say what it has skipped"
+grep -q ": set job-access 'network ~/a'$" restore.log || fail "a list is not quoted"
 same "$(ctl snapshot schedule)" "hourly=24 daily=30" "the schedule"
 
 say "without them it says what is unset"

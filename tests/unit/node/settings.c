@@ -62,6 +62,24 @@ TEST(an_invalid_list_turns_jobs_off)
     cluster_destroy(c);
 }
 
+static const char *job_access_of(const struct node *n)
+{
+    static struct job_policy p;
+    assert_true(node_job_policy(n, &p));
+    return p.job_access;
+}
+
+TEST(the_access_of_jobs_follows_a_valid_setting_only)
+{
+    struct cluster *c = begin();
+    assert_string_equal(job_access_of(set(c, SETTING_JOB_ACCESS, "network /a")), "network /a");
+    assert_string_equal(job_access_of(set(c, SETTING_JOBS, "1500")), "network /a");
+    assert_string_equal(job_access_of(set(c, SETTING_JOB_ACCESS, "everything")), "");
+    assert_string_equal(job_access_of(set(c, SETTING_JOB_ACCESS, "all")), "all");
+    assert_string_equal(job_access_of(set(c, SETTING_JOB_ACCESS, "")), "");
+    cluster_destroy(c);
+}
+
 TEST(a_node_that_starts_has_no_job_policy_until_it_has_heard_a_leader)
 {
     struct cluster *c = begin();
