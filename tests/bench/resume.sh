@@ -47,6 +47,7 @@ resume() { # WHAT
 raftfsctl init "$T/cluster" --nodes 3 --port "$(free_port 3)" >init.log || fail "init"
 for i in 1 2 3; do echo "job-slots = 2" >>"cluster/n$i.conf"; done
 nodes_start 3
+jobs_may_use "$T"
 await_level cluster
 cluster_mount "$T/mnt" && mkdir mnt/in || fail "mount"
 make_input 1000001

@@ -101,6 +101,7 @@ wait_for 120 is_gone "$before" || fail "the session stays"
 
 # The last tasks of these jobs wait while this script's directory exists.
 say "jobs begin"
+! has 11 || jobs_may_use "$T"
 hold="map: case \$MR_INPUT in *3) while [ -e $T ]; do sleep 1; done ;; esac; cat"
 submit running 'input: /lines' 'split: file' "$hold" 'reduce: wc -l' 'reduces: 1' 'tries: 20'
 wait_for 120 grep -Eq '^maps .*done [1-9]' mnt/jobs/running/status || fail "the job: $(cat mnt/jobs/running/status)"

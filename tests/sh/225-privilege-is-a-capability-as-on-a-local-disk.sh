@@ -108,6 +108,7 @@ job bare /out/result refused 2>/dev/null && fail "a result for a closed director
 job bare /result allowed && job root /out/result roots || fail "submit"
 cat mnt/jobs/allowed/wait mnt/jobs/roots/wait >/dev/null && cmp mnt/result/part-* mnt/out/result/part-* || fail "the results"
 mkdir -m 777 mnt/closing && chown 5 mnt/closing
+jobs_may_use "$T"
 printf 'input: /words\nmap: until [ -e %s ]; do sleep 0.1; done; cat\noutput: /closing/result\n' "$T/closed" >spec # this is no wait
 as bare cp spec mnt/jobs/late.job && chmod 700 mnt/closing && touch closed || fail "submit"
 ended=$(cat mnt/jobs/late/wait)

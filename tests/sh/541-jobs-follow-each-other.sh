@@ -5,6 +5,7 @@
 . "$(dirname "$0")/lib.sh"
 need_fuse
 cluster_start 3
+jobs_may_use "$T"
 cluster_mount "$T/mnt" || fail "mount"
 mkdir mnt/logs mnt/www
 seq 3000 | awk '{ print "GET /page" $1 % ($1 % 40 + 1) }' >mnt/logs/access

@@ -5,6 +5,7 @@
 . "$(dirname "$0")/lib.sh"
 need_fuse
 cluster_start 3
+jobs_may_use "$T"
 cluster_mount "$T/mnt" || fail "mount"
 cluster_mount "$T/other" || fail "second mount"
 seq -f 'GET /page%.0f' 60000 >mnt/log

@@ -6,6 +6,7 @@
 . "$(dirname "$0")/lib.sh"
 need_fuse
 cluster_start 3
+jobs_may_use "$T"
 cluster_mount "$T/mnt" || fail "mount"
 mkdir mnt/logs
 for i in 1 2 3; do

@@ -7,6 +7,7 @@
 need_fuse
 raftfsctl init "$T/cluster" --nodes 1 --groups 2 --port "$(free_port)" >init.log || fail "raftfsctl init"
 nodes_start 1
+jobs_may_use "$T"
 ctl health --wait >/dev/null || fail "health"
 cluster_mount mnt && cluster_mount writer -o writeback || fail "mount"
 submit() { cp "$1.job" mnt/jobs/ || fail "submit $1: $(cat mnt/jobs/last-error)"; }

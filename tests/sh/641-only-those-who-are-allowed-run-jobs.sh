@@ -43,6 +43,7 @@ wait_for 60 count_is 2 || fail "it does not go on: $(cat mnt/jobs/kept/status)"
 
 say "off lets a running task finish, and starts no other"
 mkdir -m 777 signs && exec 7>signs/gate && flock 7 || fail "prepare"
+jobs_may_use "$T/signs"
 submit paused 1500 1500 "map: touch $T/signs/map; flock $T/signs/gate cat\nreduce: touch $T/signs/reduce; cat"
 wait_for 60 test -e signs/map || fail "the map does not start: $(cat mnt/jobs/paused/status)"
 allow off

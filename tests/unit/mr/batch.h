@@ -21,6 +21,7 @@ static inline void batch_begin(struct batch *b, unsigned nodes)
     rig_mkdir(&b->g, "/www");
     b->dir = t_tmpdir();
     T_OK(chmod(b->dir, 0777));
+    rig_allow(&b->g, b->dir);
 }
 
 static inline fs_ino batch_ino(struct batch *b, const char *path)

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
 #include <unistd.h>
 
 static struct rig *current;
@@ -110,6 +111,15 @@ void rig_allow(struct rig *r, const char *path)
     g_autofree char *text = job_access_text(&a);
     assert_true(strlen(text) <= JOB_ACCESS_TEXT_MAX);
     r->job_access = g_intern_string(text);
+}
+
+bool rig_is_locked(const char *path)
+{
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    assert_true(fd >= 0);
+    const bool locked = flock(fd, LOCK_EX | LOCK_NB) < 0;
+    close(fd);
+    return locked;
 }
 
 static bool drained(void *ctx, uint32_t node)

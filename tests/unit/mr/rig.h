@@ -38,6 +38,8 @@ void rig_restart(struct rig *r, unsigned node); /* starts it on the directory th
 
 /* Lets commands read and write this path of the node, besides what job_access has. */
 void rig_allow(struct rig *r, const char *path);
+/* Does a process hold an flock on this file? A command's process number means nothing outside its task. */
+bool rig_is_locked(const char *path);
 
 /* The sessions of all services end, as if they had expired. Not while one is being stopped. */
 void rig_expire(struct rig *r);

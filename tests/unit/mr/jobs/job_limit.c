@@ -48,6 +48,7 @@ TEST(jobs_of_a_user_begin_in_the_order_of_their_submission_some_at_a_time)
     const char *dir = t_tmpdir();
     T_OK(chmod(dir, 0755));
     rig_begin(&g, 1);
+    rig_allow(&g, dir);
     rig_put(&g, "/in", "one\n");
     char *spec =
         g_strdup_printf("input: /in\nmap: while [ ! -e %s/go ]; do sleep 0.1; done; cat\n", dir);

@@ -62,6 +62,7 @@ TEST(a_task_of_a_node_that_is_drained_ends_in_peace_and_its_output_is_read_there
     const char *dir = t_tmpdir();
     T_OK(chmod(dir, 0777));
     begin(&g, true, false);
+    rig_allow(&g, dir);
     char *spec = g_strdup_printf("input: /in/0\nreduce: @count\nreduces: 1\nmap: touch %s/runs; "
                                  "while [ ! -e %s/go ]; do sleep 0.02; done; cat\n",
                                  dir, dir);

@@ -394,6 +394,7 @@ TEST(an_input_that_changes_fails_the_job)
     rig_put(&g, "/in/b", "two\n");
     const char *dir = t_tmpdir(), *changed = t_path(dir, "changed");
     T_OK(chmod(dir, 0755));
+    rig_allow(&g, dir);
     g_autofree char *spec = g_strdup_printf(
         "input: /in/*\nsplit: file\nmap: cat; [ $MR_TASK.$MR_ATTEMPT = m-00000.1 ] || exit 0; "
         "until [ -e %s ]; do sleep 0.05; done; exit 1\n",

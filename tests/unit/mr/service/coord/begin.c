@@ -172,6 +172,7 @@ TEST(with_mode_local_tasks_run_one_after_another_in_order)
     GString *want = g_string_new(NULL);
     T_OK(chmod(dir, 0777));
     rig_begin(&g, 2);
+    rig_allow(&g, dir);
     rig_mkdir(&g, "/in");
     for (unsigned i = 0; i < 12; i++) {
         char path[20];

@@ -33,13 +33,14 @@ static const char *started(const char *dir)
     return text;
 }
 
-/* A job whose map notes its process in dir/started and waits for dir/go. Returns when it does. */
+/* A job whose map locks dir/started, adds a line to it, and waits for dir/go. Returns when it does. */
 static void submit_waiting(struct rig *g, const char *name, const char *dir, const char *first)
 {
     char *spec = g_strdup_printf("input: /in\nreduce: @count\nreduces: 1\n"
-                                 "map: %s echo $$ >> %s/started; while [ ! -e %s/go ]; do "
-                                 "sleep 0.02; done; cat\n",
+                                 "map: %s exec 9>>%s/started; flock -s 9; echo $$ >&9; "
+                                 "while [ ! -e %s/go ]; do sleep 0.02; done; cat\n",
                                  first, dir, dir);
+    rig_allow(g, dir);
     if (!rig_exists(g, "/in"))
         rig_put(g, "/in", "one\n");
     T_OK(rig_submit(g, name, spec));
@@ -51,17 +52,6 @@ static void expect_started_once(const char *dir)
 {
     const char *text = started(dir);
     assert_ptr_equal(strchr(text, '\n'), text + strlen(text) - 1);
-}
-
-/* A dead process that nobody has waited for has no command line. */
-static bool lives(pid_t pid)
-{
-    char *path = g_strdup_printf("/proc/%d/cmdline", (int)pid), *text = NULL;
-    gsize n = 0;
-    bool there = g_file_get_contents(path, &text, &n, NULL) && n;
-    g_free(text);
-    g_free(path);
-    return there;
 }
 
 static void go_on(const char *dir)
@@ -352,6 +342,7 @@ TEST(an_attempt_that_hears_late_of_its_win_leaves_its_output_to_be_published)
     struct rig g;
     const char *dir = common_dir();
     rig_begin(&g, 1);
+    rig_allow(&g, dir);
     rig_put(&g, "/in", "one\n");
     char *spec =
         g_strdup_printf("input: /in\nmap: while [ ! -e %s/go ]; do sleep 0.02; done; cat\n", dir);
@@ -576,15 +567,14 @@ TEST(a_new_coordinator_ends_what_its_predecessor_could_not)
     const char *dir = common_dir();
     rig_begin(&g, 2);
     submit_waiting(&g, "killed", dir, "");
-    pid_t pid = (pid_t)atoi(started(dir));
     /* It took the job off its list and died before it told the workers. */
     rig_lead(&g, 0);
     T_OK(rig_ctl(&g, "killed", "kill"));
     read_job(&r, &g, "killed");
     T_OK(state_delete(&r.st, key_active(&r.arena, bytes_str("killed"))));
-    assert_true(lives(pid));
+    assert_true(rig_is_locked(t_path(dir, "started")));
     rig_lead(&g, 2);
-    T_EVENTUALLY(!lives(pid));
+    T_EVENTUALLY(!rig_is_locked(t_path(dir, "started")));
     arena_finish(&r.arena);
     rig_end(&g);
 }

@@ -223,6 +223,7 @@ TEST(a_job_that_has_begun_waits_for_no_other_one_again)
     const char *dir = t_tmpdir();
     T_OK(chmod(dir, 0777));
     begin(&g, 1);
+    rig_allow(&g, dir);
     T_OK(rig_submit(&g, "first", "input: /in\nmap: cat\n"));
     expect_end(&g, "first", "done");
     char *spec = g_strdup_printf(

@@ -16,6 +16,7 @@ static void begin(struct rig *g, const char *path, const char *text, size_t n)
     T_OK(chmod(dir, 0755));
     go = t_path(dir, "go");
     rig_begin(g, 1);
+    rig_allow(g, dir);
     rig_write(g, path, text, n);
 }
 
@@ -101,6 +102,7 @@ TEST(a_file_that_changes_while_it_is_read_fails_the_job)
     begin(&g, "/log", text, MIB(8));
     const char *dir = t_tmpdir(), *reads = t_path(dir, "reads");
     T_OK(chmod(dir, 0777));
+    rig_allow(&g, dir);
     g_autofree char *spec = g_strdup_printf(
         "input: /log\nmap: read line; : >%s; while [ ! -e %s ]; do sleep 0.05; done; wc -l\n",
         reads, go);

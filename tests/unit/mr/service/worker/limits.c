@@ -55,23 +55,21 @@ TEST(a_command_may_reserve_more_addresses_than_it_may_use_memory)
 TEST(a_task_that_hangs_on_one_node_is_done_on_another_and_ended_there)
 {
     struct rig g;
-    const char *dir = t_tmpdir(), *note = t_path(dir, "pid");
-    char *pid;
+    const char *dir = t_tmpdir(), *note = t_path(dir, "lock");
     T_OK(chmod(dir, 0777));
     rig_begin(&g, 2);
+    rig_allow(&g, dir);
     rig_mkdir(&g, "/in");
     rig_put(&g, "/in/1", "one\n");
     rig_put(&g, "/in/2", "two\n");
     char *spec =
         g_strdup_printf("input: /in\nsplit: file\nmap: if [ $MR_TASK$MR_ATTEMPT = m-000001 ]; "
-                        "then echo $$ > %s; exec sleep 1000; fi; cat\n",
+                        "then exec flock %s sleep 1000; fi; cat\n",
                         note);
     T_OK(rig_submit(&g, "x", spec));
     assert_string_equal(rig_wait(&g, "x"), "done");
     assert_string_equal(rig_sorted(rig_output(&g, "x")), "one\ntwo\n");
-    assert_true(g_file_get_contents(note, &pid, NULL, NULL));
-    T_EVENTUALLY(kill(atoi(pid), 0) < 0);
-    g_free(pid);
+    T_EVENTUALLY(!rig_is_locked(note));
     g_free(spec);
     rig_end(&g);
 }
@@ -83,6 +81,7 @@ TEST(a_reduce_reads_the_output_of_the_attempt_that_was_faster)
     const char *dir = t_tmpdir();
     T_OK(chmod(dir, 0777));
     rig_begin(&g, 2);
+    rig_allow(&g, dir);
     rig_mkdir(&g, "/in");
     rig_put(&g, "/in/1", "one\n");
     rig_put(&g, "/in/2", "two\n");

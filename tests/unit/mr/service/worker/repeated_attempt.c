@@ -64,6 +64,7 @@ static void submit(struct rig *g, const char *map, const char *reduce, const cha
 {
     const char *dir = t_tmpdir();
     T_OK(chmod(dir, 0777));
+    rig_allow(g, dir);
     char *spec = g_strdup_printf("input: /in\nmap: echo x >> $DIR/maps; %s cat\nreduce: %s cat\n"
                                  "env: DIR=%s\n",
                                  map, reduce, dir);

@@ -138,6 +138,7 @@ TEST(map_output_that_is_damaged_on_the_node_of_the_reduce_is_made_again)
                         "map: grep 0 || until [ -e %s ]; do sleep 0.01; done\n",
                         gate);
     T_OK(chmod(dir, 0755)); /* tasks may run as another user */
+    rig_allow(&g, dir);
     rig_put(&g, "/in/last", "its map waits at the gate\n");
     T_OK(rig_submit(&g, "x", spec));
     T_EVENTUALLY(damage_first_map_file(g.node[1]));

@@ -95,6 +95,7 @@ TEST(no_task_gets_a_file_that_was_changed_since_the_job_began)
     const char *dir = t_tmpdir();
     T_OK(chmod(dir, 0755));
     begin(&g);
+    rig_allow(&g, dir);
     rig_mkdir(&g, "/d");
     for (unsigned i = 0; i < 7; i++)
         rig_put(&g, (char[]){'/', 'd', '/', (char)('a' + i), '\0'}, "x\n");

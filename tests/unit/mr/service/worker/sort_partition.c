@@ -252,6 +252,7 @@ TEST(a_sample_runs_the_map_once_for_a_file)
     char *text, *spec;
     T_OK(chmod(dir, 0777)); /* whoever the command runs as */
     rig_begin(&g, 1);
+    rig_allow(&g, dir);
     put_visits(&g, 2000);
     spec = g_strdup_printf("input: /visits\nreduces: 3\npartition: range\nreduce: cat\n"
                            "map: echo run >>%s; cat\n",
