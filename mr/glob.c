@@ -3,91 +3,18 @@
  * A pattern's components are the states of an automaton: a path is in state i if what follows it
  * must match from component i on. `**` keeps a path in its state, so one may be in several.
  */
-#include "mr/glob.h"
+#include "mr/glob_impl.h"
 
 #include <errno.h>
 #include <fnmatch.h>
 #include <string.h>
 #include <unistd.h>
-#include "cluster/base/clock.h"
 #include "cluster/base/text/nearest.h"
 #include "mr/base/hash.h"
-#include "mr/location.h"
 
 #define PATH_MAX_   4095 /* no program can name a longer one */
 #define PATHS_BYTES MIB(256)
 #define HINTS_MAX   20000 /* so many names are compared to find the nearest one */
-
-/* A name that matches so far. */
-struct place {
-    struct walk *w;
-    char *path;
-    struct volume_location at; /* of a symbolic link itself */
-    bool in_output;
-    unsigned n;
-    uint16_t states[]; /* ascending */
-};
-
-struct walk {
-    struct volume *v;
-    const struct volume_caller *who;
-    struct arena *a;
-    GArray *out, *steps;
-    GHashTable *seen; /* of the paths of files that were found, and directories that were listed */
-    GHashTable *skipped; /* path -> enum glob_skip; another pattern may still find it */
-    uint64_t until_ms;
-    size_t bytes; /* of the paths that are held */
-    struct errmsg *msg;
-    const struct glob_request *q;
-    fs_ino output;      /* 0: it is not there */
-    uint64_t of_output; /* files that were found there */
-    /* Of one pattern: */
-    bool in_output; /* the directory that is being looked into */
-    bool skipped_own;
-    const char *pattern;
-    char **parts;
-    unsigned n_parts;
-    bool stars;
-    uint16_t *next; /* states that are being gathered */
-    unsigned n_next;
-    GPtrArray *todo; /* of struct place: directories, the next one last */
-    char *hint;      /* the nearest name to one that is not there */
-    size_t matched;
-    bool has_data; /* not all of these files are empty */
-    char *deeper;  /* a directory within one that is an input, or one that the pattern matches */
-};
-
-static int fail(struct walk *w, int no, const char *path)
-{
-    if (no == EACCES && g_str_has_suffix(path, "/" FS_SNAPDIR))
-        return errmsg_set(
-            w->msg, -ERR_CONFIG,
-            "input: %s: uid %u has no access (only who may change a directory may see its past)",
-            path, w->who->uid);
-    if (no == EACCES && w->who->for_root)
-        return errmsg_set(w->msg, -ERR_CONFIG,
-                          "input: %s: uid %u has no access (" LOCATION_ROOT_ADVICE ")", path,
-                          w->who->uid);
-    if (no == EACCES)
-        return errmsg_set(w->msg, -ERR_CONFIG,
-                          "input: %s: uid %u has no access, and a result without it would be wrong "
-                          "(get access, or write patterns that leave it out)",
-                          path, w->who->uid);
-    bool named = no == ENOENT || no == ELOOP || no == ENAMETOOLONG; /* not the cluster's fault */
-    return errmsg_set(w->msg, named ? -ERR_CONFIG : err_from_errno(no), "input: %s: %s", path,
-                      strerror(no));
-}
-
-static bool is_late(const struct walk *w)
-{
-    return clock_mono_ms() >= w->until_ms;
-}
-
-static int too_late(struct walk *w)
-{
-    return errmsg_set(w->msg, -ERR_TOO_BIG,
-                      "input: %s: searching takes too long (name the directories)", w->pattern);
-}
 
 static size_t place_bytes(const struct place *p)
 {
@@ -102,11 +29,6 @@ static void free_place(void *place)
     p->w->bytes -= place_bytes(p);
     g_free(p->path);
     g_free(p);
-}
-
-static char *join(const char *dir, const char *name)
-{
-    return g_strconcat(strcmp(dir, "/") == 0 ? "" : dir, "/", name, NULL);
 }
 
 /* Takes over the path, and the states that were gathered. */
@@ -128,11 +50,6 @@ static void skip(struct walk *w, char *path, enum glob_skip why)
 }
 
 /* --- matching --------------------------------------------------------------------------------- */
-
-static bool is_wild(const char *part)
-{
-    return strpbrk(part, "*?[") != NULL;
-}
 
 static void add_state(struct walk *w, unsigned state)
 {
@@ -223,7 +140,7 @@ static int list(struct walk *w, const struct place *dir, bool all, GPtrArray **r
 {
     int denied = location_access(w->v, &dir->at, bytes_str(dir->path), w->who, R_OK | X_OK);
     if (denied)
-        return fail(w, -denied, dir->path);
+        return glob_fail(w, -denied, dir->path);
     struct listing l = {w, dir, all, g_ptr_array_new_with_free_func(free_place),
                         .step = {.path = arena_strdup(w->a, dir->path),
                                  .ino = dir->at.attr.ino,
@@ -232,11 +149,11 @@ static int list(struct walk *w, const struct place *dir, bool all, GPtrArray **r
                                  .entries = dir->at.attr.entries}};
     int no = location_list(w->v, &dir->at, w->who, take, &l), rc = 0;
     if (no < 0)
-        rc = fail(w, -no, dir->path);
+        rc = glob_fail(w, -no, dir->path);
     else if (w->bytes > PATHS_BYTES)
         rc = errmsg_set(w->msg, -ERR_CONFIG, "input: %s matches too many files", w->pattern);
     else if (is_late(w))
-        rc = too_late(w);
+        rc = glob_too_late(w);
     if (rc < 0) {
         g_ptr_array_unref(l.found);
         return rc;
@@ -281,7 +198,7 @@ static int add_file(struct walk *w, const char *path, const struct volume_locati
         return 0;
     int denied = location_access(w->v, at, bytes_str(path), w->who, R_OK);
     if (denied)
-        return fail(w, -denied, path);
+        return glob_fail(w, -denied, path);
     if (w->out->len >= GLOB_FILES_MAX)
         return errmsg_set(w->msg, -ERR_CONFIG, "input: more than %d files", GLOB_FILES_MAX);
     struct glob_file f = {arena_strdup(w->a, path), attr->ino,
@@ -316,10 +233,10 @@ static int follow(struct walk *w, struct place *p)
                           w->pattern, PATH_MAX_);
     int no = S_ISLNK(p->at.attr.mode) ? location_find(w->v, w->who, p->path, false, &p->at) : 0;
     if (no != -ENOENT)
-        return no < 0 ? fail(w, -no, p->path) : 1;
+        return no < 0 ? glob_fail(w, -no, p->path) : 1;
     no = location_readlink(w->v, &p->at, target);
     if (no < 0)
-        return no == -ENOENT || no == -ESTALE ? 0 : fail(w, -no, p->path);
+        return no == -ENOENT || no == -ESTALE ? 0 : glob_fail(w, -no, p->path);
     if (!is_broken(w, p->path, target))
         return errmsg_set(w->msg, -ERR_CONFIG,
                           "input: %s is a symbolic link to %s, which jobs cannot find: they see "
@@ -360,7 +277,7 @@ static int add_directory(struct walk *w, const struct place *dir)
     int rc = list(w, dir, true, &all);
     if (rc < 0)
         return rc;
-    /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): fail() is below 0, list() sets all */
+    /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): glob_fail() is below 0, list() sets all */
     for (guint i = 0; i < all->len && rc >= 0; i++) {
         rc = follow(w, all->pdata[i]);
         if (rc > 0)
@@ -402,7 +319,7 @@ static int enter(struct walk *w, const struct place *dir)
     struct volume_location at = {0};
     int denied = location_access(w->v, &dir->at, bytes_str(dir->path), w->who, X_OK);
     if (denied)
-        return fail(w, -denied, dir->path);
+        return glob_fail(w, -denied, dir->path);
     char *path = join(dir->path, part);
     int no = location_find(w->v, w->who, path, true, &at), rc = 0;
     struct glob_step step = {.path = arena_strdup(w->a, path), .ino = at.attr.ino};
@@ -416,7 +333,7 @@ static int enter(struct walk *w, const struct place *dir)
     if (no == -ENOENT)
         note_hint(w, dir, part);
     else
-        rc = fail(w, -no, path);
+        rc = glob_fail(w, -no, path);
     g_free(path);
     return rc;
 }
@@ -428,7 +345,7 @@ static int search(struct walk *w, const struct place *dir)
     if (rc < 0)
         return rc;
     guint first = w->todo->len;
-    /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): fail() is below 0, list() sets found */
+    /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): glob_fail() is below 0, list() sets found */
     for (guint i = 0; i < found->len && rc == 0; i++)
         rc = arrive(w, TAKE(found->pdata[i]));
     for (guint last = w->todo->len; first + 1 < last; first++) { /* the next one is the last */
@@ -492,55 +409,11 @@ static int walk(struct walk *w, const struct volume_attr *root)
     g_ptr_array_add(w->todo, make_place(w, g_strdup("/"), &(struct volume_location){*root}));
     while (w->todo->len && rc == 0) {
         struct place *p = g_ptr_array_steal_index(w->todo, w->todo->len - 1);
-        rc = is_late(w) ? too_late(w) : look_into(w, p);
+        rc = is_late(w) ? glob_too_late(w) : look_into(w, p);
         free_place(p);
     }
     g_ptr_array_set_size(w->todo, 0);
     return rc;
-}
-
-/* What follows the mount point that a pattern begins with: /mnt/kv/logs/x -> /logs/x. NULL: it
- * begins with none. */
-static const char *below_mount(const struct walk *w)
-{
-    struct volume_attr attr;
-    for (const char *p = w->pattern; p && p[1]; p = strchr(p + 1, '/')) {
-        char *first = g_strndup(p, 1 + strcspn(p + 1, "/"));
-        bool there = !is_wild(first) && volume_resolve(w->v, w->who, first, false, &attr) == 0;
-        g_free(first);
-        if (there)
-            return p == w->pattern ? NULL : p;
-    }
-    return NULL;
-}
-
-static int matches_none(struct walk *w)
-{
-    const char *below = below_mount(w);
-    if (below)
-        return errmsg_set(
-            w->msg, -ERR_CONFIG,
-            "input: %s matches no file (paths are relative to the mount point: write %s)",
-            w->pattern, below);
-    if (w->skipped_own)
-        return errmsg_set(w->msg, -ERR_CONFIG,
-                          "input: %s matches no file (an incremental job leaves out its own output)",
-                          w->pattern);
-    if (w->deeper)
-        return errmsg_set(
-            w->msg, -ERR_CONFIG, "input: %s %s (for the files in them write %s/**)", w->pattern,
-            w->stars ? "matches no file but directories" : "has only directories", w->pattern);
-    return errmsg_set(w->msg, -ERR_CONFIG, "input: %s matches no file%s%s%s", w->pattern,
-                      w->hint ? " (there is " : "", w->hint ? w->hint : "", w->hint ? ")" : "");
-}
-
-/* Spark and Hive write a table as directories, with an empty file _SUCCESS beside them. */
-static int matches_markers(struct walk *w)
-{
-    return errmsg_set(w->msg, -ERR_CONFIG,
-                      "input: %s %s only empty files, and directories such as %s (for the files in "
-                      "them write %s/**)",
-                      w->pattern, w->stars ? "matches" : "has", w->deeper, w->pattern);
 }
 
 static int expand(struct walk *w, const char *pattern, const struct volume_attr *root)
@@ -569,11 +442,11 @@ static int expand_all(struct walk *w, const struct glob_request *q, uint64_t *re
     g_autofree char *unread = NULL; /* a directory beside nothing but empty files */
     int rc = volume_getattr(w->v, FS_ROOT, &root);
     if (rc < 0)
-        return fail(w, -rc, "/");
+        return glob_fail(w, -rc, "/");
     rc = q->output ? volume_resolve(w->v, w->who, q->output, false, &output) : -ENOENT;
     if (rc < 0 && rc != -ENOENT && rc != -EACCES && rc != -ENOTDIR && rc != -ELOOP &&
         rc != -ENAMETOOLONG)
-        return fail(w, -rc, q->output);
+        return glob_fail(w, -rc, q->output);
     w->output = rc == 0 ? output.ino : 0;
     for (guint i = 0; i < q->patterns->len; i++) {
         rc = expand(w, q->patterns->pdata[i], &root);
@@ -584,45 +457,16 @@ static int expand_all(struct walk *w, const struct glob_request *q, uint64_t *re
             continue;
         }
         if (!w->matched && (!q->some_empty || ++*ret_empty == q->patterns->len))
-            return matches_none(w);
+            return glob_matches_none(w);
         if (unread && g_hash_table_contains(w->seen, unread))
             g_free(TAKE(unread));
         if (!unread && w->matched && !w->has_data && w->deeper &&
             !g_hash_table_contains(w->seen, w->deeper)) {
-            (void)matches_markers(w);
+            (void)glob_matches_markers(w);
             unread = TAKE(w->deeper);
         }
     }
     return unread ? -ERR_CONFIG : 0;
-}
-
-static guint hash_file(gconstpointer file)
-{
-    const struct glob_file *f = file;
-    return ino_hash(&f->ino) ^ ino_hash(&f->snapshot);
-}
-
-static gboolean is_same_file(gconstpointer a, gconstpointer b)
-{
-    const struct glob_file *x = a, *y = b;
-    return x->ino == y->ino && x->snapshot == y->snapshot;
-}
-
-GHashTable *glob_file_set_create(void)
-{
-    return g_hash_table_new(hash_file, is_same_file);
-}
-
-/* The names of files with contents, beyond the first of each. */
-static uint64_t count_repeated(const GArray *files)
-{
-    g_autoptr(GHashTable) found = glob_file_set_create();
-    uint64_t n = 0;
-    for (guint i = 0; i < files->len; i++) {
-        struct glob_file *f = &g_array_index(files, struct glob_file, i);
-        n += f->size && !g_hash_table_add(found, f);
-    }
-    return n;
 }
 
 static void count_skipped(const struct walk *w, uint64_t counts[GLOB_SKIPS])
@@ -631,7 +475,7 @@ static void count_skipped(const struct walk *w, uint64_t counts[GLOB_SKIPS])
     gpointer path, why;
     for (guint i = 0; i < w->out->len; i++)
         counts[GLOB_SKIP_EMPTY] += g_array_index(w->out, struct glob_file, i).size == 0;
-    counts[GLOB_REPEATED] = count_repeated(w->out);
+    counts[GLOB_REPEATED] = glob_count_repeated(w->out);
     counts[GLOB_OWN_OUTPUT] = w->of_output;
     g_hash_table_iter_init(&it, w->skipped);
     while (g_hash_table_iter_next(&it, &path, &why))
