@@ -39,6 +39,7 @@ foreach path : [
     'task/builtin/builtins', 'task/process/native',
     'jobs/job_limit', 'jobs/messages', 'jobs/own_group', 'jobs/prune', 'jobs/submit',
     'service/drained', 'service/engine', 'service/headers', 'service/job', 'service/rights', 'service/service',
+    'service/private_input',
     'service/feed_files', 'service/left_out', 'service/stop', 'service/table_rows',
     'service/coord/after', 'service/coord/assign', 'service/coord/begin', 'service/coord/coord',
     'service/coord/destination', 'service/coord/incremental', 'service/coord/incremental_plan',
