@@ -17,6 +17,8 @@ struct walk {
     bool snapshots;  /* .snap can be entered */
     bool in_snapdir; /* `at` is DIR/.snap */
     fs_ino entered;  /* that DIR */
+    path_visit_fn *visit; /* or NULL */
+    void *ctx;
     /* For volume_locate_root_owned: */
     fs_ino top;      /* 0: none, or another user's link was followed */
     bool root_owned; /* `at` is one of the files that it may find */
@@ -93,10 +95,20 @@ static bool is_root_owned(const struct walk *w, const struct volume_attr *next)
            (S_ISDIR(next->mode) || !(w->at.mode & (S_IWGRP | S_IWOTH)));
 }
 
+static struct volume_location location_of(const struct walk *w)
+{
+    return (struct volume_location){w->at, w->v == w->base ? 0 : volume_snapshot(w->v),
+                                    w->in_snapdir};
+}
+
 static int step(struct walk *w, const char *name, bool last, bool nofollow)
 {
     if (!S_ISDIR(w->at.mode))
         return -ENOTDIR;
+    if (w->visit) {
+        const struct volume_location dir = location_of(w);
+        w->visit(w->ctx, &dir);
+    }
     if (w->in_snapdir)
         return step_in_snapdir(w, name);
     int rc = w->who && !w->root_owned ? volume_access(w->v, &w->at, w->who, X_OK) : 0;
@@ -149,8 +161,7 @@ static int resolve(struct walk *w, const char *path, bool nofollow, struct volum
     int rc = walk(w, nofollow);
     g_string_free(w->rest, TRUE);
     if (rc == 0)
-        *ret = (struct volume_location){w->at, w->v == w->base ? 0 : volume_snapshot(w->v),
-                                        w->in_snapdir};
+        *ret = location_of(w);
     leave_snapshot(w);
     return rc;
 }
@@ -168,7 +179,15 @@ int volume_resolve(struct volume *v, const struct volume_caller *who, const char
 int volume_locate(struct volume *v, const struct volume_caller *who, const char *path,
                   bool nofollow, struct volume_location *ret)
 {
-    return resolve(&(struct walk){.base = v, .who = who, .snapshots = true}, path, nofollow, ret);
+    return volume_locate_visiting(v, who, path, nofollow, NULL, NULL, ret);
+}
+
+int volume_locate_visiting(struct volume *v, const struct volume_caller *who, const char *path,
+                           bool nofollow, path_visit_fn *visit, void *ctx,
+                           struct volume_location *ret)
+{
+    struct walk w = {.base = v, .who = who, .snapshots = true, .visit = visit, .ctx = ctx};
+    return resolve(&w, path, nofollow, ret);
 }
 
 int volume_locate_root_owned(struct volume *v, const struct volume_caller *who, const char *top,

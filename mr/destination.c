@@ -70,28 +70,19 @@ int destination_find(struct volume *v, const struct volume_caller *who, const ch
     return 0;
 }
 
-/* The first entry is the owner's. */
-static bool denies_some(const struct acl *acl, unsigned wanted)
-{
-    for (unsigned i = 1; i < acl->n; i++)
-        if ((acl->entries[i].perm & wanted) != wanted)
-            return true;
-    return false;
-}
-
 int destination_is_closed(struct volume *v, const struct destination *p, uint32_t umask)
 {
     fs_ino dir = p->existing.ino ? p->existing.ino : p->dir;
     struct acl acl;
     int no = job_acl_read(v, dir, ACL_XATTR_DEFAULT, &acl);
     if (no == 0)
-        no = acl.n ? denies_some(&acl, R_OK | X_OK) : (umask & (S_IRGRP | S_IROTH)) != 0;
+        no = acl.n ? job_acl_denies_some(&acl, R_OK | X_OK) : (umask & (S_IRGRP | S_IROTH)) != 0;
     for (unsigned depth = 0; no == 0 && dir != FS_ROOT; depth++) {
         struct volume_attr a = {0};
         no = job_acl_effective(v, dir, &a, &acl);
         if (no == 0)
             no = depth == DEPTH_MAX ||
-                 denies_some(&acl, dir == p->existing.ino ? R_OK | X_OK : X_OK);
+                 job_acl_denies_some(&acl, dir == p->existing.ino ? R_OK | X_OK : X_OK);
         dir = a.parent;
     }
     return no;

@@ -138,7 +138,7 @@ static bool can_change(const struct walk *w, const struct volume_location *at)
 /* Of struct place. */
 static int list(struct walk *w, const struct place *dir, bool all, GPtrArray **ret)
 {
-    int denied = location_access(w->v, &dir->at, bytes_str(dir->path), w->who, R_OK | X_OK);
+    int denied = need_access(w, &dir->at, dir->path, R_OK | X_OK);
     if (denied)
         return glob_fail(w, -denied, dir->path);
     struct listing l = {w, dir, all, g_ptr_array_new_with_free_func(free_place),
@@ -182,8 +182,10 @@ static void note_hint(struct walk *w, const struct place *dir, const char *part)
     int no = location_list(w->v, &dir->at, w->who, take_hint, names);
     g_ptr_array_add(names, NULL);
     const char *near = no < 0 ? NULL : nearest_name(part, (const char *const *)names->pdata);
-    if (near)
+    if (near) {
+        observe(w, &dir->at, R_OK);
         w->hint = join(dir->path, near);
+    }
     g_ptr_array_unref(names);
 }
 
@@ -196,7 +198,7 @@ static int add_file(struct walk *w, const char *path, const struct volume_locati
     w->has_data |= attr->size > 0;
     if (g_hash_table_contains(w->seen, path))
         return 0;
-    int denied = location_access(w->v, at, bytes_str(path), w->who, R_OK);
+    int denied = need_access(w, at, path, R_OK);
     if (denied)
         return glob_fail(w, -denied, path);
     if (w->out->len >= GLOB_FILES_MAX)
@@ -224,6 +226,12 @@ static bool is_broken(const struct walk *w, const char *link, const char *target
            location_find(w->v, w->who, path, true, &at) == -ENOENT;
 }
 
+static void pass_through(void *place, const struct volume_location *dir)
+{
+    const struct place *link = place;
+    observe(link->w, dir, X_OK);
+}
+
 /* Makes p->at.attr what a symbolic link leads to. 1: that is there; 0: it is not, or has just gone. */
 static int follow(struct walk *w, struct place *p)
 {
@@ -231,7 +239,7 @@ static int follow(struct walk *w, struct place *p)
     if (strlen(p->path) > PATH_MAX_)
         return errmsg_set(w->msg, -ERR_CONFIG, "input: %s matches a path of more than %d bytes",
                           w->pattern, PATH_MAX_);
-    int no = S_ISLNK(p->at.attr.mode) ? location_find(w->v, w->who, p->path, false, &p->at) : 0;
+    int no = S_ISLNK(p->at.attr.mode) ? location_follow(w->v, w->who, p->path, pass_through, p, &p->at) : 0;
     if (no != -ENOENT)
         return no < 0 ? glob_fail(w, -no, p->path) : 1;
     no = location_readlink(w->v, &p->at, target);
@@ -317,7 +325,7 @@ static int enter(struct walk *w, const struct place *dir)
 {
     const char *part = w->parts[dir->states[0]];
     struct volume_location at = {0};
-    int denied = location_access(w->v, &dir->at, bytes_str(dir->path), w->who, X_OK);
+    int denied = need_access(w, &dir->at, dir->path, X_OK);
     if (denied)
         return glob_fail(w, -denied, dir->path);
     char *path = join(dir->path, part);

@@ -45,6 +45,13 @@ enum glob_skip {
     GLOB_SKIPS
 };
 
+/* Hears of each file and directory on which a search depends, also if it then fails. mask: the rights that the search
+ * needs there, of R_OK and X_OK. */
+struct glob_observer {
+    void (*needs)(void *ctx, const struct volume_location *at, int mask);
+    void *ctx;
+};
+
 struct glob_request {
     struct volume *volume; /* the base volume (mr/source.h) */
     const struct volume_caller *who;
@@ -56,6 +63,7 @@ struct glob_request {
     fs_ino job_dir;     /* or 0 */
     bool skips_own;     /* these two directories are left out, and not counted */
     bool all_empty;     /* no pattern needs to match a file */
+    struct glob_observer observer; /* or {0} */
 };
 
 /* A live directory that was listed, or a path that was looked up; for input_listing.h. */

@@ -55,9 +55,9 @@ int glob_matches_none(struct walk *w)
             "input: %s matches no file (paths are relative to the mount point: write %s)",
             w->pattern, below);
     if (w->skipped_own)
-        return errmsg_set(w->msg, -ERR_CONFIG,
-                          "input: %s matches no file (an incremental job leaves out its own output)",
-                          w->pattern);
+        return errmsg_set(
+            w->msg, -ERR_CONFIG,
+            "input: %s matches no file (an incremental job leaves out its own output)", w->pattern);
     if (w->deeper)
         return errmsg_set(
             w->msg, -ERR_CONFIG, "input: %s %s (for the files in them write %s/**)", w->pattern,

@@ -61,6 +61,20 @@ static inline bool is_wild(const char *part)
     return strpbrk(part, "*?[") != NULL;
 }
 
+static inline void observe(const struct walk *w, const struct volume_location *at, int mask)
+{
+    if (w->q->observer.needs)
+        w->q->observer.needs(w->q->observer.ctx, at, mask);
+}
+
+/* As location_access, for something on which the result depends. */
+static inline int need_access(const struct walk *w, const struct volume_location *at,
+                              const char *path, int mask)
+{
+    observe(w, at, mask);
+    return location_access(w->v, at, bytes_str(path), w->who, mask);
+}
+
 /* glob_errors.c. Each sets w->msg, and returns its code. no: a positive errno. */
 int glob_fail(struct walk *w, int no, const char *path);
 int glob_too_late(struct walk *w);

@@ -20,6 +20,8 @@ NODISCARD int job_acl_effective(struct volume *v, fs_ino ino, struct volume_attr
 /* Who may write a file with this access ACL, besides its owner and others: a set of the tags ACL_USER,
  * ACL_GROUP_OBJ and ACL_GROUP. If the ACL is empty, the mode decides. */
 unsigned job_acl_writers(const struct acl *acl, const struct volume_attr *a);
+/* Whether an entry other than the owner's lacks one of these rights. */
+bool job_acl_denies_some(const struct acl *acl, unsigned wanted);
 
 /* Opens the new directory of a job to those who may read its specification, and to no others.
  * spec: the access ACL of that file; if it is empty, `mode` says it all. Removes an inherited default ACL,
@@ -29,8 +31,8 @@ NODISCARD int job_acl_open_dir(struct volume *v, const struct volume_attr *dir, 
                                const struct volume_caller *who);
 
 /* Limits the directory that job_acl_open_dir has set up: only its owner, and the users and groups that its ACL
- * names, may still list it. */
-NODISCARD int job_acl_make_private(struct volume *v, fs_ino dir, const struct volume_caller *who);
+ * names, may still list it, or read what the owner has in it. Call it again after an error. */
+NODISCARD int job_acl_make_private(struct volume *v, fs_ino dir);
 /* 1, 0 or an error. */
 NODISCARD int job_acl_is_private(struct volume *v, fs_ino dir);
 /* Gives a file or directory of `who` the job directory's ACL, if that has one. Those who may only enter the job's

@@ -4,17 +4,28 @@
 #include <errno.h>
 #include <glib.h>
 #include "cluster/base/proto/snapshot.h"
-#include "fs/path.h"
 
 #define JOBS_DIR "jobs"
+
+static int locate(struct volume *base, const struct volume_caller *who, const char *path,
+                  bool nofollow, path_visit_fn *visit, void *ctx, struct volume_location *ret)
+{
+    int no = volume_locate_visiting(base, who, path, nofollow, visit, ctx, ret);
+    return no == -EACCES && who->for_root
+               ? volume_locate_root_owned(base, who, JOBS_DIR, path, nofollow, ret)
+               : no;
+}
 
 int location_find(struct volume *base, const struct volume_caller *who, const char *path,
                   bool nofollow, struct volume_location *ret)
 {
-    int no = volume_locate(base, who, path, nofollow, ret);
-    return no == -EACCES && who->for_root
-               ? volume_locate_root_owned(base, who, JOBS_DIR, path, nofollow, ret)
-               : no;
+    return locate(base, who, path, nofollow, NULL, NULL, ret);
+}
+
+int location_follow(struct volume *base, const struct volume_caller *who, const char *path,
+                    path_visit_fn *visit, void *ctx, struct volume_location *ret)
+{
+    return locate(base, who, path, false, visit, ctx, ret);
 }
 
 /* The path may lead elsewhere by now. */

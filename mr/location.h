@@ -8,6 +8,7 @@
  */
 #pragma once
 
+#include "fs/path.h"
 #include "mr/source.h"
 
 /* For a `for_root` caller who is denied a file. */
@@ -18,6 +19,10 @@
 /* As volume_locate. */
 NODISCARD int location_find(struct volume *base, const struct volume_caller *who, const char *path,
                             bool nofollow, struct volume_location *ret);
+/* As volume_locate_visiting, and follows a link at the end. */
+NODISCARD int location_follow(struct volume *base, const struct volume_caller *who,
+                              const char *path, path_visit_fn *visit, void *ctx,
+                              struct volume_location *ret);
 /* path: by which `at` was found. mask: R_OK, X_OK or both. */
 NODISCARD int location_access(struct volume *base, const struct volume_location *at,
                               struct bytes path, const struct volume_caller *who, int mask);

@@ -86,7 +86,7 @@ static int check_mounted_files(struct submit *s, const struct job_record *j,
     return rc > 0 ? refuse_changed(s, bytes_str(path)) : rc;
 }
 
-/* Whether a job is private was decided at its submission, and its files were made accordingly. */
+/* Whether `output` makes a job private was decided at its submission. */
 static int check_privacy(struct submit *s, const struct job_record *j, const struct destination *to)
 {
     struct volume_attr dir = {0};

@@ -104,7 +104,7 @@ static int read_file(struct submit *s, fs_ino ino)
 /* The directory may be older than the line `output`, if the spec is written in pieces. */
 static int write_files(struct submit *s, fs_ino dir)
 {
-    int no = s->is_private ? job_acl_make_private(s->o->v, dir, s->who) : 0;
+    int no = s->is_private ? job_acl_make_private(s->o->v, dir) : 0;
     if (no == 0)
         no = submit_write(s, dir, "spec", s->who, 0444, bytes_of(s->text, s->n));
     return no < 0 || !s->preview.n ? no

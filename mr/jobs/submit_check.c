@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What is wrong with a spec comes out when its file is closed, as far as that can be seen then. */
 #include "mr/after.h"
-#include "mr/glob.h"
+#include "mr/input_privacy.h"
 #include "mr/jobs/submit_impl.h"
 #include "mr/destination.h"
 #include "mr/preview.h"
@@ -24,7 +24,7 @@ static int check_output(struct submit *s, const struct spec *spec)
     if (rc == 0)
         rc = destination_check(s->o->v, s->who, &dest, spec->overwrite, &why);
     const int closed = rc ? 0 : destination_is_closed(s->o->v, &dest, s->umask & s->readers);
-    s->is_private = closed > 0;
+    s->is_private |= closed > 0;
     if (closed < 0)
         rc = errmsg_set(&why, err_from_errno(-closed), "output: %s: %s", spec->output,
                         strerror(-closed));
@@ -84,7 +84,7 @@ static int check_columns(struct submit *s, const struct spec *spec, GArray *file
 
 /* Refuses inputs if it takes no more than LOOK_MS to see that they are wrong. The coordinator looks
  * again, with the rights of the run. */
-static int check_inputs(struct submit *s, const struct spec *spec)
+static int check_inputs(struct submit *s, const struct spec *spec, struct glob_observer observer)
 {
     struct errmsg why = {0};
     GArray *files = g_array_new(FALSE, FALSE, sizeof(struct glob_file));
@@ -93,7 +93,8 @@ static int check_inputs(struct submit *s, const struct spec *spec)
                                    spec->inputs,
                                    LOOK_MS,
                                    .output = spec->output,
-                                   .skips_own = spec->incremental};
+                                   .skips_own = spec->incremental,
+                                   .observer = observer};
     int rc = glob_inputs(&q, &s->arena, files, &why);
     for (guint i = 0; i < files->len && rc == 0; i++)
         rc = check_own(s, g_array_index(files, struct glob_file, i).path, &why);
@@ -109,8 +110,10 @@ static int check_inputs(struct submit *s, const struct spec *spec)
     return rc;
 }
 
-static int check_side(struct submit *s, const struct spec *spec)
+static int check_side(struct submit *s, const struct spec *spec, struct input_privacy *privacy)
 {
+    g_autoptr(GPtrArray) paths = input_privacy_paths(spec);
+    input_privacy_add_paths(privacy, s->who, paths);
     struct errmsg why = {0};
     struct split_record *found;
     int rc = side_inputs_find(s->o->v, s->who, spec->files, &s->arena, &found, &why);
@@ -158,15 +161,15 @@ static int check_after(struct submit *s, const struct spec *spec, bool *ret_wait
 }
 
 /* Those of later stages must not be missed when the first ones are done. */
-static int check_all_side(struct submit *s, const struct spec *first)
+static int check_all_side(struct submit *s, const struct spec *first, struct input_privacy *privacy)
 {
     struct spec *spec CLEANUP(spec_destroy) = NULL;
-    int rc = check_side(s, first);
+    int rc = check_side(s, first, privacy);
     for (unsigned i = 1; i < first->stages && rc == 0; i++) {
         struct spec *before CLEANUP(spec_destroy) = TAKE(spec);
         rc = spec_parse_next(s->file, s->text, s->n, before ? before : first, &spec, &s->msg);
         if (rc == 0)
-            rc = check_side(s, spec);
+            rc = check_side(s, spec, privacy);
     }
     return rc;
 }
@@ -177,8 +180,13 @@ static int check_files(struct submit *s, const struct spec *spec, bool waits)
     struct errmsg why = {0};
     int rc = 0;
     if (!waits) {
-        rc = check_inputs(s, spec);
-        return rc < 0 ? rc : check_all_side(s, spec);
+        struct input_privacy privacy CLEANUP(input_privacy_finish) = {s->o->v};
+        rc = check_inputs(s, spec, input_privacy_observer(&privacy));
+        if (rc == 0)
+            rc = check_all_side(s, spec, &privacy);
+        /* The preview must not wait for the coordinator to find out. */
+        s->is_private = !s->old_rules && (privacy.closed || privacy.error);
+        return rc;
     }
     for (guint i = 0; i < spec->inputs->len && rc == 0; i++)
         rc = check_own(s, spec->inputs->pdata[i], &why);

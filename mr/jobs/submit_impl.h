@@ -22,7 +22,7 @@ struct submit {
     struct acl acl;   /* its access ACL: unless that is empty, it says so instead */
     uint32_t gid;     /* its group */
     uint32_t umask;   /* the submitter's */
-    bool is_private;  /* its `output` is closed to some users (mr/job_acl.h) */
+    bool is_private;  /* its input or `output` is closed to some users (mr/job_acl.h) */
     bool old_rules;   /* the text was checked under those (mr/rules.h) */
     char *text;
     size_t n;

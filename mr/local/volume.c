@@ -93,8 +93,9 @@ int volume_resolve(struct volume *v, const struct volume_caller *who UNUSED, con
 }
 
 /* The mount resolves .snap like any directory, so the functions for snapshots have nothing to do. */
-int volume_locate(struct volume *v, const struct volume_caller *who, const char *path,
-                  bool nofollow, struct volume_location *ret)
+int volume_locate_visiting(struct volume *v, const struct volume_caller *who, const char *path,
+                           bool nofollow, path_visit_fn *visit UNUSED, void *ctx UNUSED,
+                           struct volume_location *ret)
 {
     struct volume_attr attr;
     int no = volume_resolve(v, who, path, nofollow, &attr);

@@ -97,8 +97,9 @@ int volume_resolve(struct volume *v UNUSED, const struct volume_caller *who UNUS
 }
 
 /* There are no snapshots. */
-int volume_locate(struct volume *v, const struct volume_caller *who, const char *path,
-                  bool nofollow, struct volume_location *ret)
+int volume_locate_visiting(struct volume *v, const struct volume_caller *who, const char *path,
+                           bool nofollow, path_visit_fn *visit UNUSED, void *ctx UNUSED,
+                           struct volume_location *ret)
 {
     struct volume_attr attr;
     int no = volume_resolve(v, who, path, nofollow, &attr);

@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mr/service/coord/listing_threads.h"
 
+#include <errno.h>
 #include <string.h>
 #include "cluster/base/thread.h"
 #include "mr/input_listing.h"
+#include "mr/input_privacy.h"
+#include "mr/job_acl.h"
 #include "mr/resume.h"
 #include "mr/service/coord/carry_over.h"
 #include "mr/service/coord/incremental.h"
@@ -40,6 +43,8 @@ struct search {
     struct bytes before_snapshot; /* the spec's text, if a search in a snapshot may follow */
     bool incomplete;              /* it may have missed inputs */
     struct source base;
+    GPtrArray *other_paths; /* input_privacy_paths; NULL: the input cannot make the job private */
+    struct input_privacy privacy;
     _Atomic uint64_t snapshot; /* of the base volume; 0: none so far */
     bool snapshot_kept;
     struct client_cancel *coordinator_cancel;
@@ -72,6 +77,7 @@ static int list_files(struct search *x)
         .output = x->output,
         .job_dir = x->job_dir,
         .skips_own = x->skips_own,
+        .observer = input_privacy_observer(&x->privacy),
     };
     int rc = listing_take(&q, &x->listing, &x->result.msg);
     if (rc < 0)
@@ -135,8 +141,21 @@ static int open_base(struct search *x)
     }
     if (source_open(x->door->volume, x->snapshot, &x->base) < 0)
         return errmsg_set(&r->msg, -ERR_CONFIG, "snapshot: it was removed while the job ran");
-    r->volume = x->base.v;
+    r->volume = x->privacy.volume = x->base.v;
     return 0;
+}
+
+/* Also after a failed search, whose message may name files. If the directory is gone, planning fails the job. */
+static void keep_private(struct search *x)
+{
+    if (!x->other_paths || !x->base.v)
+        return;
+    input_privacy_add_paths(&x->privacy, &x->who, x->other_paths);
+    const int no =
+        x->privacy.closed ? job_acl_make_private(x->door->volume, x->job_dir) : x->privacy.error;
+    if (no < 0 && (!x->privacy.closed || (no != -ENOENT && no != -ESTALE)))
+        x->result.rc = errmsg_set(&x->result.msg, err_from_errno(-no),
+                                  "cannot keep the job as private as its input: %s", strerror(-no));
 }
 
 static void *search_main(void *arg)
@@ -154,6 +173,7 @@ static void *search_main(void *arg)
                                         &x->result.msg);
     if (x->before_snapshot.n)
         recall_missed(x);
+    keep_private(x);
     struct volume *of_input = stage_of(x->epoch) ? x->door->volume : x->base.v;
     if (x->result.rc == 0 && x->by_lines)
         line_index_build(of_input, &x->who, x->mark, x->result.files, &x->arena);
@@ -180,6 +200,9 @@ static void search_free(struct search *x)
     g_array_unref(x->result.files);
     g_ptr_array_unref(x->patterns);
     g_ptr_array_unref(x->side);
+    if (x->other_paths)
+        g_ptr_array_unref(x->other_paths);
+    input_privacy_finish(&x->privacy);
     glob_listing_finish(&x->listing);
     arena_finish(&x->arena);
     g_free(x->name);
@@ -214,6 +237,7 @@ static struct search *search_begin(struct coord *c, const struct coord_job *j,
     x->side = g_ptr_array_ref(j->spec->files);
     x->output = j->spec->output ? arena_strdup(&x->arena, j->spec->output) : NULL;
     x->job_dir = j->rec.dir;
+    x->other_paths = j->spec->old_rules ? NULL : input_privacy_paths(j->spec);
     /* The files that a resumed job has published are no new items. */
     x->skips_own =
         j->spec->incremental || (j->rec.resumed && j->rec.work_dir && !resume_read_output(&j->rec));

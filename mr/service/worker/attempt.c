@@ -386,6 +386,14 @@ static void attempt_forget_task(struct attempt *a)
     arena_reset(&a->arena);
 }
 
+/* A reason can quote the input, and more people than root may read a node's log. */
+static const char *reason_for_log(const struct attempt *a)
+{
+    struct volume_attr dir;
+    const bool open = volume_getattr(a->door->volume, a->rec.dir, &dir) == 0 && dir.mode & S_IROTH;
+    return open ? a->msg.text : "(private)";
+}
+
 static void attempt_do_task(struct attempt *a)
 {
     enum reported reported = REPORT_UNKNOWN;
@@ -412,7 +420,7 @@ static void attempt_do_task(struct attempt *a)
         reported = attempt_report(a);
     if (a->end.state == ATTEMPT_FAILED && !attempt_stopped(a))
         service_log(a->s, LOG_INFO, "attempt failed job=%s task=%s attempt=%u reason=\"%s\"",
-                    a->job, a->name, a->number, a->msg.text);
+                    a->job, a->name, a->number, reason_for_log(a));
     /* A win that may have been recorded must keep its files; the end of the job removes them. */
     attempt_clean_up(a, a->journal.saved || (rc == 0 && reported != REPORT_VOID));
     attempt_forget_task(a);

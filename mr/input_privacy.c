@@ -1,0 +1,103 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mr/input_privacy.h"
+
+#include <errno.h>
+#include <unistd.h>
+#include "mr/job_acl.h"
+#include "mr/location.h"
+
+void input_privacy_finish(struct input_privacy *p)
+{
+    if (p->acls)
+        g_hash_table_unref(TAKE(p->acls));
+}
+
+/* Who may not search the root cannot reach /jobs either. */
+static unsigned rights_of_all(const struct acl *acl, fs_ino ino)
+{
+    unsigned rights = R_OK | X_OK;
+    for (unsigned i = 1; i < acl->n; i++)
+        if (ino != FS_ROOT || acl->entries[i].perm & X_OK)
+            rights &= acl->entries[i].perm;
+    return rights;
+}
+
+static unsigned rights_by_acl(struct input_privacy *p, fs_ino ino)
+{
+    struct acl acl = {0};
+    gpointer known;
+    if (!p->acls)
+        p->acls = g_hash_table_new_full(ino_hash, g_int64_equal, g_free, NULL);
+    if (g_hash_table_lookup_extended(p->acls, &ino, NULL, &known))
+        return GPOINTER_TO_UINT(known);
+    if (g_hash_table_size(p->acls) == PRIVACY_ACLS_MAX)
+        return 0;
+    const int no = job_acl_read(p->volume, ino, ACL_XATTR_ACCESS, &acl);
+    if (no != -ENOENT && no != -ESTALE) /* what is gone cannot be read */
+        p->error = no;
+    const unsigned rights = rights_of_all(&acl, ino);
+    g_hash_table_insert(p->acls, g_memdup2(&ino, sizeof ino), GUINT_TO_POINTER(rights));
+    return rights;
+}
+
+/* Only those who may change a directory can enter its .snap. */
+static void needs(void *privacy, const struct volume_location *at, int mask)
+{
+    struct input_privacy *p = privacy;
+    const unsigned wanted = (unsigned)mask;
+    struct acl mode;
+    if (p->closed || p->error)
+        return;
+    acl_from_mode(at->attr.mode, &mode);
+    p->closed = at->snapshot || at->snapdir || (wanted & ~rights_of_all(&mode, at->attr.ino)) ||
+                (at->attr.has_acl && (wanted & ~rights_by_acl(p, at->attr.ino)));
+}
+
+struct glob_observer input_privacy_observer(struct input_privacy *p)
+{
+    return (struct glob_observer){needs, p};
+}
+
+GPtrArray *input_privacy_paths(const struct spec *s)
+{
+    const char *const commands[] = {s->map.text, s->reduce.text, s->combiner};
+    GPtrArray *paths = g_ptr_array_new_with_free_func(g_free);
+    for (guint i = 0; i < s->files->len; i++)
+        g_ptr_array_add(paths, g_strdup(((const struct spec_file *)s->files->pdata[i])->path));
+    for (size_t i = 0; i < ARRAY_LEN(commands); i++)
+        if (commands[i] && *commands[i] != '@')
+            g_ptr_array_extend_and_steal(paths, spec_command_paths(commands[i]));
+    return paths;
+}
+
+static void passes(void *privacy, const struct volume_location *dir)
+{
+    needs(privacy, dir, X_OK);
+}
+
+/* False: there is nothing that `who` can read, so the way there does not count. */
+static bool add_path(struct input_privacy *p, const struct volume_caller *who, const char *path)
+{
+    struct volume_location at = {0};
+    int no = location_follow(p->volume, who, path, passes, p, &at);
+    const int mask = S_ISDIR(at.attr.mode) ? X_OK : R_OK;
+    if (no == 0)
+        no = location_access(p->volume, &at, bytes_str(path), who, mask);
+    if (no == 0)
+        needs(p, &at, mask | R_OK);
+    else if (no == -ENOENT || no == -ENOTDIR || no == -EACCES || no == -ELOOP || no == -ENAMETOOLONG)
+        p->closed = false;
+    else
+        p->error = no;
+    return no == 0;
+}
+
+void input_privacy_add_paths(struct input_privacy *p, const struct volume_caller *who,
+                             const GPtrArray *paths)
+{
+    for (guint i = 0; i < paths->len && !p->closed; i++) {
+        const char *ending = paths->pdata[i];
+        while (ending && !p->error && !add_path(p, who, ending))
+            ending = strchr(ending + 1, '/');
+    }
+}

@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * input_privacy.h - finds out whether a job reads something that is closed to some user who can reach /jobs. Such a
+ * job must be private (job_acl.h) before it stores anything that it has learned, be that only a name in an error.
+ *
+ * It observes the search for the input, which has the attributes anyway. So only ACLs cost requests.
+ */
+#pragma once
+
+#include "mr/glob.h"
+#include "mr/spec/spec.h"
+
+/* So many ACLs are read. An input with more counts as closed. */
+#define PRIVACY_ACLS_MAX 1000
+
+/* Set `volume`, and zero the rest. */
+struct input_privacy {
+    struct volume *volume; /* the base volume (mr/source.h) */
+    bool closed;
+    int error;        /* a negative errno: `closed` may be wrongly false */
+    GHashTable *acls; /* inode -> the rights that its ACL gives to all */
+};
+
+void input_privacy_finish(struct input_privacy *p);
+static inline UNUSED void input_privacy_finish_p(struct input_privacy *p)
+{
+    input_privacy_finish(p);
+}
+struct glob_observer input_privacy_observer(struct input_privacy *p);
+
+/* What a stage reads besides its input: side inputs, and what its commands name. Of char *; g_ptr_array_unref. */
+GPtrArray *input_privacy_paths(const struct spec *s);
+/* Judges those. A command may name a file through a mount, so a path means its longest ending that `who` can read. */
+void input_privacy_add_paths(struct input_privacy *p, const struct volume_caller *who,
+                             const GPtrArray *paths);
