@@ -2,10 +2,32 @@
 #include "cluster/survey/health/health_jobs.h"
 
 #include <inttypes.h>
+#include "cluster/base/level.h"
 #include "cluster/survey/health/age.h"
 #include "cluster/survey/health/finding.h"
 
-void health_jobs(const struct health_view *v, GArray *ret)
+static void judge_confinement(const struct health_view *v, GArray *ret)
+{
+    const char *when = v->level->level < LEVEL_11 ? "will fail after the upgrade" : "fail";
+    for (const struct status_node *n = v->nodes; n < v->nodes + v->n; n++) {
+        if (n->reply && status_counter(n->reply, "commands_unconfined", 0))
+            findings_add(
+                ret, HEALTH_WELL, "job-confinement", n->node,
+                "n%u may not make mounts, as in a container, so the commands of jobs can use "
+                "all its files and its network; give it CAP_SYS_ADMIN, or accept that with: "
+                "raftfsctl set job-access all",
+                n->node);
+        if (n->reply && status_counter(n->reply, "commands_refused", 0))
+            findings_add(
+                ret, HEALTH_WELL, "job-confinement", n->node,
+                "n%u cannot confine the commands of jobs, so they %s there; its log has the "
+                "cause; if its unit has User=, add ProtectKernelTunables=no and restart it "
+                "(raftfsd(8)), or run them unconfined with: raftfsctl set job-access all",
+                n->node, when);
+    }
+}
+
+static void judge_results(const struct health_view *v, GArray *ret)
 {
     const struct group_view *zero = status_group(v->groups, 0);
     const struct status_node *leader = zero ? status_node(v->groups, zero->leader) : NULL;
@@ -25,4 +47,10 @@ void health_jobs(const struct health_view *v, GArray *ret)
                      "incremental jobs: %" PRIu64 "; the oldest result was current %s ago", jobs,
                      age_text(age_s, age));
     findings_set_result(ret, failed > 0 ? "failed" : "ok", age_s);
+}
+
+void health_jobs(const struct health_view *v, GArray *ret)
+{
+    judge_results(v, ret);
+    judge_confinement(v, ret);
 }

@@ -153,6 +153,19 @@ TEST(a_disk_is_named_before_it_is_full)
         "n2: its disk has only 70 MiB left (7%); remove files, enlarge the disk, or add a node\n");
 }
 
+TEST(a_node_that_cannot_confine_commands_gets_a_notice)
+{
+    struct play p;
+    begin(&p);
+    p.counters[0][3] = (struct counter){bytes_str("commands_unconfined"), 1};
+    p.counters[2][3] = (struct counter){bytes_str("commands_refused"), 1};
+    finds_kinds(&p, "job-confinement:1 job-confinement:3");
+    p.level.level = p.level.next = LEVEL_OLDEST;
+    g_autoptr(GArray) findings = judge(&p);
+    assert_int_equal(findings_worst(findings), HEALTH_WELL);
+    T_CONTAINS(g_array_index(findings, struct finding, 1).text, "will fail after the upgrade");
+}
+
 #define IS_FULL                                                                                    \
     ": its disk is full, so it accepts no writes; remove files, enlarge the disk, or add a node\n"
 
