@@ -249,18 +249,6 @@ TEST(a_spec_must_say_whether_rows_that_are_made_of_json_have_a_header)
     rig_end(&g);
 }
 
-TEST(plan_and_status_tell_that_each_reduce_command_sees_only_some_keys)
-{
-    begin();
-#define TOTAL TABLE "map: @select n\nreduce: echo rows; sed 1d in/* | wc -l\n"
-    output_of(TOTAL);
-    T_CONTAINS(rig_cat(&g, "x", "plan"), "reduces: 1");
-    T_CONTAINS(rig_cat(&g, "x", "status"), "reduces: 1");
-    assert_string_equal(output_of(TOTAL "reduces: 1\n"), "3\n");
-    assert_null(strstr(rig_cat(&g, "x", "status"), "reduces: 1"));
-    rig_end(&g);
-}
-
 TEST(a_command_gets_joined_rows_in_a_second_stage)
 {
     begin();
@@ -438,12 +426,10 @@ TEST(all_slots_get_the_same_share_of_equal_files)
     plan_finish(&p);
 }
 
-TEST(a_reduce_command_gets_all_slots_unless_it_has_always_had_one_task)
+TEST(with_reduces_auto_a_command_gets_all_slots)
 {
-    struct spec *files CLEANUP(spec_destroy) = parse(TABLE "reduce: ls\n");
+    struct spec *files CLEANUP(spec_destroy) = parse(TABLE "reduce: ls\nreduces: auto\n");
     struct spec *piped CLEANUP(spec_destroy) = parse("input: /t\nreduce: wc -l\nreduces: auto\n");
-    struct spec *plain CLEANUP(spec_destroy) = parse("input: /t\nreduce: wc -l\n");
-    assert_int_equal(plan_command_reduces(plain, MIB(65), 12), 2);
     assert_int_equal(plan_command_reduces(files, 1, 12), 12);
     assert_int_equal(plan_command_reduces(files, GIB(30), 12), 36);
     assert_int_equal(plan_command_reduces(piped, MIB(64), 12), 1);

@@ -402,7 +402,7 @@ TEST(the_error_of_a_forged_reduce_of_a_job_that_has_none_can_be_told)
     struct task_record t = {.kind = TASK_REDUCE, .failures = 4};
     GString *s = g_string_new(NULL);
     T_OK(spec_parse("spec", text, strlen(text), &spec, NULL));
-    task_error_text(s, bytes_str("forged"), spec, &t);
+    task_error_text(s, bytes_str("forged"), spec, &(struct job_record){0}, &t);
     T_CONTAINS(s->str, "reduce task r-00000");
     g_string_free(s, TRUE);
 }
