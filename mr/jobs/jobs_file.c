@@ -15,6 +15,7 @@
 #include "mr/resume.h"
 #include "mr/stage.h"
 #include "mr/rules.h"
+#include "mr/single_reduce.h"
 
 #define WAIT_MS  20000
 #define CLEAN_MS 3000 /* that `wait` gives the coordinator to clean up; there may be none */
@@ -119,7 +120,7 @@ static const char readme[] =
     "    escape      backslash: CSV has \\\" within quotes, as from Spark or Apache (quote)\n"
     "    trim        yes or no: remove spaces around fields; auto: if the header has them (auto)\n"
     "    split       input size of a map task, or file (16M)\n"
-    "    reduces     number of reduce tasks (auto)\n"
+    "    reduces     number of reduce tasks, or auto (1 for a command, otherwise auto)\n"
     "    sort        order of the reduce input, as for sort(1): -k1,1 -k2,2nr (-k1,1)\n"
     "    partition   hash, or range for output that is sorted across all parts (hash)\n"
     "    output      a directory where the result is published in addition to out\n"
@@ -136,7 +137,7 @@ static const char readme[] =
     "all (10)\n"
     "    tries       failed attempts of a task before the job fails (4)\n"
     "    ok-exit     exit codes that mean success (0)\n"
-    "    pipefail    yes: a pipeline fails if any of its commands fails (no)\n"
+    "    pipefail    no: only the last command of a pipeline counts; yes: the option of bash\n"
     "    skip-bad    bad records that may be skipped; they are listed in skipped (0)\n"
     "    backup      auto: start a second attempt of a slow task; or off (auto)\n"
     "    timeout     time without progress before an attempt fails (10m)\n"
@@ -152,7 +153,7 @@ static struct job_progress progress_of_spec(const struct job_record *j)
     int rc = job_parse_stage(j, stage_of(j->epoch), &spec, NULL);
     if (rc < 0)
         return (struct job_progress){.stages = 1};
-    return (struct job_progress){.stages = spec->stages, .notes_reduces = text_notes_reduces(spec)};
+    return (struct job_progress){.stages = spec->stages, .reduces_once = spec_reduces_once(spec)};
 }
 
 static uint64_t items_of_winner(const struct state_task *t)

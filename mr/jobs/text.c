@@ -9,6 +9,7 @@
 #include "mr/failing_nodes.h"
 #include "mr/finished_files.h"
 #include "mr/stage.h"
+#include "mr/single_reduce.h"
 
 static void time_line(GString *s, const char *key, uint64_t ns)
 {
@@ -199,14 +200,6 @@ static void text_failing_nodes(GString *s, const struct job_record *j, const str
         name_failing_nodes(s, p->maps[i].rec.counters, p->maps[i].rec.n_counters, named);
 }
 
-bool text_notes_reduces(const struct spec *spec)
-{
-    return spec_runs(&spec->reduce) && !spec->reduces;
-}
-
-#define REDUCES_NOTE                                                                               \
-    "each reduce command sees only some keys (for a total or a ranking, write reduces: 1)\n"
-
 void text_status(GString *s, struct bytes name, const struct job_record *j,
                  const struct job_progress *p)
 {
@@ -233,8 +226,8 @@ void text_status(GString *s, struct bytes name, const struct job_record *j,
     text_headers(s, j);
     text_remarks(s, j);
     text_failing_nodes(s, j, p);
-    if (p->notes_reduces && j->reduces > 1)
-        g_string_append(s, "note      " REDUCES_NOTE);
+    if (p->reduces_once && single_reduce_is_large(j))
+        g_string_append(s, "note      " SINGLE_REDUCE_ADVICE "\n");
     uint64_t repeated = counter_of(j, "raftfs\trepeated-files");
     if (repeated)
         g_string_append_printf(s, "repeated  %" PRIu64 " (files read again under another name)\n",
@@ -363,10 +356,11 @@ void text_plan(GString *s, const struct spec *spec, const struct job_record *j,
         g_string_append(s, "reduces    not planned yet\n");
         return;
     }
+    const bool once = spec_reduces_once(spec) && j->reduces == 1;
     if (j->reduces)
-        g_string_append_printf(s, "reduces    %u%s\n", j->reduces, spec->reduces ? "" : " (auto)");
-    if (text_notes_reduces(spec) && j->reduces > 1)
-        g_string_append(s, "note       " REDUCES_NOTE);
+        g_string_append_printf(s, "reduces    %u%s\n", j->reduces, spec->reduces || once ? "" : " (auto)");
+    if (once && single_reduce_is_large(j))
+        g_string_append(s, "note       " SINGLE_REDUCE_ADVICE "\n");
     g_string_append_printf(s, "maps       %u\n", j->maps);
     for (uint32_t i = 0; i < n_maps; i++) {
         const struct task_record *t = &maps[i].rec;

@@ -15,15 +15,13 @@ struct job_progress {
     } map, reduce;
     const struct state_task *maps; /* borrowed: map.all of them; or NULL */
     bool drained;    /* all nodes are, so no task begins */
-    bool notes_reduces; /* text_notes_reduces of the present stage */
+    bool reduces_once; /* spec_reduces_once of the present stage */
     unsigned stages; /* of the job; below 2: not worth a word */
     uint64_t age_ns; /* of an incremental job's result: since it was known to match the input */
 };
 struct phase_progress text_progress_of(const struct state_task *t, uint32_t n,
                                        const struct running_record *running, size_t n_running);
 
-/* Is its reduce a command whose author may expect a single task? */
-bool text_notes_reduces(const struct spec *spec);
 /* As users see it. */
 const char *text_state(const struct job_record *j);
 /* `key value` lines with stable names. */

@@ -4,6 +4,7 @@
 #include "mr/rules.h"
 #include "mr/service/coord/incremental.h"
 #include "mr/stage.h"
+#include "mr/single_reduce.h"
 
 static bool could_adopt(const struct coord_job *j)
 {
@@ -18,22 +19,19 @@ bool adopt_rules_is_due(const struct coord *c, const struct coord_job *j)
 bool adopt_rules_is_near(const struct coord *c, const struct coord_job *j)
 {
     const struct mr_service_options *o = &c->s->o;
-    return could_adopt(j) && !incremental_has_result(j) && o->level_stays && !o->level_stays(o->ctx);
+    return could_adopt(j) && !incremental_has_result(j) && o->level_stays &&
+           !o->level_stays(o->ctx);
 }
 
 /* A reduce command now runs once, unless the spec says otherwise. The map tasks then write one partition. */
 static int keep_first_reduce(struct coord *c, struct coord_job *j)
 {
-    const struct bytes lo = key_task(&c->arena, c->state.shards, j->name, j->rec.epoch, TASK_REDUCE, 1);
+    const struct bytes lo =
+        key_task(&c->arena, c->state.shards, j->name, j->rec.epoch, TASK_REDUCE, 1);
     const struct bytes hi =
         key_task(&c->arena, c->state.shards, j->name, j->rec.epoch, TASK_REDUCE, UINT32_MAX);
     j->rec.reduces = 1;
     return coord_delete_rows(c, j, lo, hi);
-}
-
-static bool spec_reduces_once(const struct spec *s)
-{
-    return spec_runs(&s->reduce) && !s->reduces && !s->auto_reduces && !s->partition_text;
 }
 
 static int discard_work(struct coord *c, struct coord_job *j)

@@ -92,7 +92,7 @@ int coord_fail(struct coord *c, struct coord_job *j, const char *text)
 int coord_fail_task(struct coord *c, struct coord_job *j, const struct state_task *t)
 {
     GString *s = g_string_new(NULL);
-    task_error_text(s, j->name, j->spec, &t->rec);
+    task_error_text(s, j->name, j->spec, &j->rec, &t->rec);
     return fail_with(c, j, s);
 }
 

@@ -164,7 +164,7 @@ int incremental_fail_task(struct coord *c, struct coord_job *j, const struct sta
     if (!incremental_has_result(j))
         return coord_fail_task(c, j, t);
     GString *s = g_string_new(NULL);
-    task_error_text(s, j->name, j->spec, &t->rec);
+    task_error_text(s, j->name, j->spec, &j->rec, &t->rec);
     const char *text = arena_strdup(&c->arena, s->str);
     g_string_free(s, TRUE);
     return incremental_fail(c, j, text);

@@ -6,6 +6,7 @@
 #include "mr/base/literals.h"
 #include "mr/base/compression.h"
 #include "mr/base/record.h"
+#include "mr/single_reduce.h"
 
 #define SPLIT_MOST MIB(64)
 #define SEEK_MOST  MIB(256)
@@ -239,12 +240,14 @@ void plan_finish(struct plan *p)
 
 unsigned plan_reduces(uint64_t text, unsigned slots)
 {
-    uint64_t want = (text + MIB(64) - 1) / MIB(64);
+    uint64_t want = divide_up(text, REDUCE_INPUT_BYTES);
     return (unsigned)MAX(MIN(want, MIN(2 * (uint64_t)slots, PARTITIONS_MAX)), 1);
 }
 
 unsigned plan_command_reduces(const struct spec *s, uint64_t text, unsigned slots)
 {
+    if (!s->old_rules && spec_reduces_once(s))
+        return 1;
     if (s->feeds_files)
         return (unsigned)MIN(fill_slots(s, text, slots), PARTITIONS_MAX);
     unsigned usual = plan_reduces(text, slots);

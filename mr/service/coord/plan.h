@@ -64,8 +64,8 @@ bool plan_join_in_maps(const struct spec *s, const struct glob_file *files, size
 void plan_finish(struct plan *p);
 /* min(2 x slots, text / 64 MiB), from 1 to PARTITIONS_MAX. */
 unsigned plan_reduces(uint64_t text, unsigned slots);
-/* The same for a command, which gets all slots. A piped one does only with `reduces: auto`, and if it
- * has several tasks anyway: the result of `wc -l` or `sort | head` depends on their number. */
+/* The same for a command, unless it runs once (mr/single_reduce.h). It gets all slots; but a piped one does only
+ * with `reduces: auto`, and if it has several tasks anyway. */
 unsigned plan_command_reduces(const struct spec *s, uint64_t text, unsigned slots);
 /* An update rewrites the partitions of the keys that have changed, so an incremental job that
  * aggregates much input gets many. 0: the job has no such need, or wants its output in order. */

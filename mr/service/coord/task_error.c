@@ -6,6 +6,7 @@
 #include "mr/base/escape.h"
 #include "mr/resume.h"
 #include "mr/stage.h"
+#include "mr/single_reduce.h"
 
 static void indent(GString *s, struct bytes text)
 {
@@ -29,8 +30,17 @@ static const struct attempt_record *last_failure(const struct task_record *t)
     return t->n_attempts ? &t->attempts[t->n_attempts - 1] : NULL;
 }
 
+/* By its reason or the command's last messages. The kernel kills a process if the node's memory is short. */
+static bool lacked_resources(const struct attempt_record *a)
+{
+    g_autofree char *text = g_strndup((const char *)a->text.p, a->text.n);
+    return text && g_regex_match_simple(
+                       "memory|bad_alloc|disk|space|too large|SIGKILL|status 137|\\(timeout\\)|CPU",
+                       text, G_REGEX_CASELESS | G_REGEX_RAW, 0);
+}
+
 void task_error_text(GString *s, struct bytes name, const struct spec *spec,
-                     const struct task_record *t)
+                     const struct job_record *j, const struct task_record *t)
 {
     const struct attempt_record *a = last_failure(t);
     bool map = t->kind == TASK_MAP;
@@ -63,6 +73,8 @@ void task_error_text(GString *s, struct bytes name, const struct spec *spec,
             s, "remedy:  if it needs longer, write timeout: %" PRIu64 "m or more%s\n",
             MAX(6 * spec->timeout_ms / 60000, 1),
             spec_is_resumable(spec) ? "" : ", and submit the job again");
+    if (!map && spec_reduces_once(spec) && single_reduce_is_large(j) && lacked_resources(a))
+        g_string_append(s, "remedy:  " SINGLE_REDUCE_ADVICE "\n");
     if (map) {
         g_string_append(s, "input:   ");
         escape_line(s, t->input);

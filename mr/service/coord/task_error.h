@@ -8,4 +8,4 @@
 
 /* Command, exit, input, stderr, what to try. */
 void task_error_text(GString *s, struct bytes name, const struct spec *spec,
-                     const struct task_record *t);
+                     const struct job_record *j, const struct task_record *t);

@@ -113,7 +113,8 @@ static int create(struct in_files *f, const struct in_file *file)
 static int append(struct in_files *f, const struct in_file *file, int fd, struct bytes b)
 {
     f->bytes += b.n;
-    if (f->bytes > f->t->spec->disk) {
+    const struct spec *s = f->t->spec;
+    if (f->bytes > s->disk && (s->own_disk || f->command != s->reduce.text || s->old_rules)) {
         f->t->fatal = true;
         return errmsg_set(&f->t->msg, -ERR_TOO_BIG,
                           "%s: the files in in/ exceed %" PRIu64
@@ -143,7 +144,9 @@ int in_files_add(struct in_files *f, const struct in_file *file,
         more = rc < 0 ? rc : next(ctx, &b);
         rc = MIN(more, 0);
     }
-    (void)futimens(fd, (struct timespec[]){{0}, {.tv_nsec = UTIME_OMIT}}); /* not read yet */
+    /* It is not read yet. If it is too large, it must be older than the command, which would be blamed (overrun.h). */
+    const struct timespec earlier = {.tv_sec = time(NULL) - 1}, same = {.tv_nsec = UTIME_OMIT};
+    (void)futimens(fd, (struct timespec[]){{0}, f->bytes > f->t->spec->disk ? earlier : same});
     if (close(fd) < 0 && rc == 0)
         rc = write_failed(f, errno);
     return rc;

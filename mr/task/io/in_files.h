@@ -6,8 +6,8 @@
  *     for each input:
  *         in_files_add(&f, &file, next, ctx);
  *
- * Files are numbered in their order: in/00000.csv. Together they have at most `disk` bytes. Errors come
- * with the task's msg.
+ * Files are numbered in their order: in/00000.csv. Together they have at most `disk` bytes; but its default does
+ * not limit a reduce, which may get all input (mr/single_reduce.h). Errors come with the task's msg.
  */
 #pragma once
 
