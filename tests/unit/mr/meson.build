@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # The folders are those of mr/. The test DIR/NAME.c is mr-NAME, and its program test_mr_NAME.
 foreach path : [
-    'base/binary', 'base/literals', 'base/order',
+    'base/binary', 'base/expansion', 'base/literals', 'base/order',
     'spec/spec',
     'task/process/command', 'task/builtin/decimal', 'task/io/decompress', 'task/error_messages', 'task/process/reaper',
     'task/process/overrun', 'task/process/pipe_guard', 'task/process/sandbox', 'task/sort/sorting', 'task/builtin/words',
@@ -13,8 +13,8 @@ foreach path : [
     suite: 'unit', timeout: 120)
 endforeach
 test('mr-input', executable('test_mr_input', 'task/io/input.c', dependencies: [mr_task_dep, t_dep],
-  objects: raftfs_task.extract_objects('task/io/input.c', 'task/task.c')), suite: 'unit')
-foreach name : ['quotes', 'table_reader']
+  objects: raftfs_task.extract_objects('task/io/held_text.c', 'task/io/input.c', 'task/task.c')), suite: 'unit')
+foreach name : ['quotes', 'record_scan', 'table_reader']
   test('mr-' + name,
     executable('test_mr_' + name, 'table' / name + '.c', dependencies: [mr_table_dep, t_dep]),
     suite: 'unit', timeout: 120)
@@ -52,7 +52,7 @@ foreach path : [
     'service/worker/compressed', 'service/worker/extra_files', 'service/worker/growing_input',
     'service/worker/hand_over', 'service/worker/limits', 'service/worker/process',
     'service/worker/repeated_attempt', 'service/worker/shuffle', 'service/worker/side_inputs',
-    'service/worker/sort_partition', 'service/worker/split',
+    'service/worker/sort_partition', 'service/worker/split', 'service/worker/unfinished',
   ]
   name = path.split('/')[-1]
   exe = executable('test_mr_' + name, path + '.c', link_with: [mr_rig, fs_fixture, kv_fixture], dependencies: service_deps)

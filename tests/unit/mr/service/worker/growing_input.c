@@ -6,6 +6,7 @@
 #include <bzlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include "cluster/base/level.h"
 
 /* The first attempt waits for this file and fails, so the second one reads what has changed since. */
 static const char *go;
@@ -52,7 +53,7 @@ TEST(a_log_that_grows_is_read_up_to_its_length_at_the_start)
     submit(&g, "input: /log");
     append(&g, "log", "ee\nfour\n", 8);
     assert_string_equal(finish(&g), "done");
-    assert_string_equal(rig_output(&g, "x"), "one\ntwo\nthr\n");
+    assert_string_equal(rig_output(&g, "x"), "one\ntwo\n");
     rig_end(&g);
 }
 
@@ -126,6 +127,37 @@ TEST(a_log_that_its_user_may_read_no_more_fails_the_job)
     T_OK(volume_setattr(g.v, find(g.v, FS_ROOT, "log"), &g.who, VOLUME_MODE, &a, &a));
     assert_string_equal(finish(&g), "failed");
     T_CONTAINS(rig_cat(&g, "x", "error"), "reading /log: Permission denied");
+    rig_end(&g);
+}
+
+/* As rsync --inplace does. */
+static void rewrite_table(struct rig *g)
+{
+    submit(g, "input: /table");
+    struct volume_file *f = open_file(g->v, find(g->v, FS_ROOT, "table"), O_WRONLY);
+    put(f, "3\n4\n5\n", 0);
+    T_OK(volume_flush(f));
+    volume_file_close(f);
+}
+
+TEST(a_table_that_was_rewritten_fails_the_job_though_it_is_longer_now)
+{
+    struct rig g;
+    begin(&g, "/table", "1\n2\n", 4);
+    rewrite_table(&g);
+    assert_string_equal(finish(&g), "failed");
+    T_CONTAINS(rig_cat(&g, "x", "error"), "input changed: /table");
+    T_CONTAINS(rig_cat(&g, "x", "error"), "snapshot: yes");
+    rig_end(&g);
+}
+
+TEST(a_run_of_the_old_rules_takes_that_table_for_a_log)
+{
+    struct rig g;
+    begin(&g, "/table", "1\n2\n", 4);
+    fake_level(g.cluster, LEVEL_OLDEST);
+    rewrite_table(&g);
+    assert_string_equal(finish(&g), "done");
     rig_end(&g);
 }
 
