@@ -69,16 +69,30 @@ static void on_signal(int number UNUSED)
     local_stop();
 }
 
+/* Reads at most one byte more than the parser accepts, for the file may be a pipe or a device that never ends.
+ * text has that many bytes. */
+static bool read_spec(const char *path, char *text, size_t *ret_n)
+{
+    FILE *f = fopen(path, "re");
+    if (!f)
+        return false;
+    (void)setvbuf(f, NULL, _IONBF, 0);
+    *ret_n = fread(text, 1, SPEC_BYTES_MAX + 1, f);
+    const bool ok = !ferror(f);
+    (void)fclose(f);
+    return ok;
+}
+
 static int run(const struct arguments *a, struct errmsg *msg)
 {
-    char *text = NULL, *root = NULL;
-    size_t n;
+    char *text = g_malloc0(SPEC_BYTES_MAX + 1), *root = NULL;
+    size_t n = 0;
     char *base = g_path_get_basename(a->file), *name = job_name_of_file(base);
     char *task = find_task(), *out = NULL;
     struct local_job j = {.name = name ? name : base, .task_path = task};
     struct spec *first = NULL;
     int rc = 0;
-    if (!g_file_get_contents(a->file, &text, &n, NULL))
+    if (!read_spec(a->file, text, &n))
         rc = errmsg_set(msg, -ERR_CONFIG, "%s: cannot be read", a->file);
     else if (!task)
         rc = errmsg_set(msg, -ERR_CONFIG, "raftfs-task is not in libexec/raftfs: install it");

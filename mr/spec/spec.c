@@ -276,8 +276,7 @@ static int parse_line(struct parser *p, char **lines, unsigned *at)
 static int check_text(struct parser *p, const char *text, size_t n)
 {
     if (n > SPEC_BYTES_MAX)
-        return errmsg_set(p->msg, -ERR_CONFIG,
-                          "%s:1: the spec has %zu bytes, at most %d are allowed", p->file, n,
+        return errmsg_set(p->msg, -ERR_CONFIG, "%s:1: the spec has more than %d bytes", p->file,
                           (int)SPEC_BYTES_MAX);
     if (n > 1 && memchr(text, '\r', n - 1) && !memchr(text, '\n', n))
         return errmsg_set(p->msg, -ERR_CONFIG,

@@ -186,6 +186,7 @@ struct spec {
     uint64_t cpu_s;      /* 0: no limit */
     uint64_t disk;       /* the largest file a command may write */
     bool own_disk;       /* the spec sets that, so it holds for all that a task writes */
+    uint32_t expansion;  /* the ratio of mr/base/expansion.h; 0: that of the format */
     GPtrArray *env;      /* of char *: NAME=value */
     char *output;        /* where the result goes besides /jobs/NAME/out; NULL: nowhere */
     unsigned output_line;

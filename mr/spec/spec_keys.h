@@ -55,6 +55,7 @@ typedef char *spec_set_fn(struct spec *s, const char *value);
     KEY("memory", spec_set_memory)                                                                 \
     KEY("cpu", spec_set_cpu)                                                                       \
     KEY("disk", spec_set_disk)                                                                     \
+    KEY("expansion", spec_set_expansion)                                                           \
     KEY("env", spec_set_env)                                                                       \
     /* spec_keys.c: no keys */                                                                     \
     KEY("native", spec_set_native)                                                                 \

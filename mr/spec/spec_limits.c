@@ -3,6 +3,7 @@
 #include "mr/spec/spec_keys.h"
 
 #include <string.h>
+#include "mr/base/expansion.h"
 
 char *spec_set_ok_exit(struct spec *s, const char *value)
 {
@@ -62,6 +63,17 @@ char *spec_set_disk(struct spec *s, const char *value)
 {
     s->own_disk = true;
     return spec_read_size(s, value, MIB(1), &s->disk);
+}
+
+char *spec_set_expansion(struct spec *s, const char *value)
+{
+    guint64 ratio = EXPANSION_ANY;
+    if (strcmp(value, "any") != 0 &&
+        !g_ascii_string_to_unsigned(value, 10, 1, EXPANSION_ANY, &ratio, NULL))
+        return g_strdup_printf("\"%s\" is neither a ratio such as 5000 nor any", value);
+    s->expansion = (uint32_t)ratio;
+    spec_needs(s, LEVEL_11, "remove the key expansion, whose limit does not apply yet");
+    return NULL;
 }
 
 char *spec_set_cpu(struct spec *s, const char *value)

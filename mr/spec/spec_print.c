@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <limits.h>
 #include <string.h>
+#include "mr/base/expansion.h"
 
 /* --- for people ------------------------------------------------------------------------------- */
 
@@ -126,6 +127,10 @@ void spec_print(const struct spec *s, GString *out)
         g_string_append(out, "backup     auto\n");
     if (s->priority && spec_is_last_stage(s))
         g_string_append_printf(out, "priority   %d\n", s->priority);
+    if (s->expansion == EXPANSION_ANY)
+        g_string_append(out, "expansion  any\n");
+    else if (s->expansion)
+        g_string_append_printf(out, "expansion  %" PRIu32 "\n", s->expansion);
     if (s->cpu_s)
         g_string_append_printf(out, "cpu        %" PRIu64 "s\n", s->cpu_s);
     for (unsigned i = 0; i < s->env->len; i++)

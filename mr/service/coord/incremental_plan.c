@@ -10,6 +10,7 @@
 #include "mr/service/coord/job_snapshot.h"
 #include "mr/service/coord/record_end.h"
 #include "mr/service/coord/replan.h"
+#include "mr/task/taskio.h"
 
 #define LIST_PAUSE_FACTOR UINT64_C(10) /* listings take at most a tenth of the time */
 #define PAUSE_MAX_NS      UINT64_C(600000000000)
@@ -218,6 +219,12 @@ static int added(struct update *u, struct batch *b, size_t bytes)
     return ++b->records < RECORDS_PER_TXN && b->bytes < BYTES_PER_TXN ? 0 : flush(u, b);
 }
 
+/* Such a task must run again. The pinned bytes alone may not show that: they can end with a newline within quotes. */
+static bool has_left_out_a_record(const struct task_record *t)
+{
+    return counters_get(t->counters, t->n_counters, TASK_UNFINISHED_COUNTER, 0) > 0;
+}
+
 /* Makes u->p of the fresh plan and the finished tasks. */
 static int plan_update(struct update *u, const struct volume_caller *who, const GArray *files,
                        const struct plan *fresh)
@@ -242,6 +249,8 @@ static int plan_update(struct update *u, const struct volume_caller *who, const 
         if (splits && old[t].n && u->maps[t].rec.items > old[t].n) /* Only their sum is stored. */
             splits->items = u->maps[t].rec.items - (old[t].n - 1);
         old[t].splits = splits;
+        if (u->j->spec->table.syntax == TABLE_CSV && has_left_out_a_record(&u->maps[t].rec))
+            old[t].n = 0;
         r.complete &= u->old[t].n > 0;
     }
     replan(&r, fresh, &u->p);

@@ -14,7 +14,7 @@ static bool is_plain(const struct spec *s, struct bytes head)
     return !compression_detect(head) && !(s->table.syntax && (wide || s->table.encoding));
 }
 
-/* In CSV a newline may be inside quotes. The data does not end inside them, or its task fails. So
+/* In CSV a newline may be inside quotes. The data does not end inside them, or its task fails or is not retained. So
  * a newline that no quote follows is outside, and so is one before an even number if all are valid. */
 static size_t last_record_end(const struct spec *s, struct bytes tail)
 {

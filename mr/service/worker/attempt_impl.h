@@ -127,9 +127,8 @@ static inline bool attempt_stopped(const struct attempt *a)
 uint64_t attempt_snapshot_of(const struct attempt *a, const struct split_record *s, bool side);
 /* Sets msg for a file whose snapshot gives -ESTALE. */
 int attempt_snapshot_gone(const struct split_record *s, struct errmsg *msg);
-/* True if the file still starts with the contents that the job has pinned. It may have grown.
- * If it is used `whole`, its inode must prove that; records in a longer file are taken for a log. */
-bool attempt_has_pinned(const struct split_record *s, const struct volume_attr *now, bool whole);
+/* True if the inode proves that the file still starts with the contents that the job has pinned. */
+bool attempt_has_pinned(const struct split_record *s, const struct volume_attr *now);
 
 /* hand_over.c: how a slot goes on with another task by itself. */
 struct hand_over *hand_over_create(uint32_t task, uint32_t number);
@@ -228,6 +227,7 @@ struct feeder {
     _Atomic bool stop;           /* the task has ended: nobody wants the rest */
     int error; /* after join: 0, or what was wrong with the input; not that the reader went away */
     bool changed;             /* the input changed, or cannot be read: no other try can help */
+    uint64_t unfinished;      /* records that were left out (feed_trim) */
     uint64_t read, read_near; /* bytes; near: from this node's own replicas */
     struct errmsg msg;
 };

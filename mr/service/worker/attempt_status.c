@@ -36,15 +36,14 @@ int attempt_snapshot_gone(const struct split_record *s, struct errmsg *msg)
                       (int)s->path.n, (const char *)s->path.p);
 }
 
-bool attempt_has_pinned(const struct split_record *s, const struct volume_attr *now, bool whole)
+bool attempt_has_pinned(const struct split_record *s, const struct volume_attr *now)
 {
     if (now->data_version == s->data_version)
         return now->size == s->size;
-    if (now->appended_since <= s->data_version && s->data_version < now->data_version)
-        return now->size >= s->size;
-    if (whole && s->size) /* Appends to an empty file are not recorded. */
-        return false;
-    return now->size > s->size && now->emptied <= s->data_version;
+    if (!s->size) /* Any file begins with nothing, and appends to an empty one may not be recorded. */
+        return true;
+    return now->appended_since <= s->data_version && s->data_version < now->data_version &&
+           now->size >= s->size;
 }
 
 void attempt_count(struct attempt *a, struct bytes name, uint64_t value, bool user)

@@ -70,7 +70,11 @@ int feed_input_error(struct feeder *f, const struct split_record *s, int no)
 static bool is_pinned(const struct feeder *f, const struct split_record *s,
                       const struct volume_attr *now)
 {
-    return attempt_has_pinned(s, now, f->a->spec->each == EACH_FILE || f->container);
+    const struct spec *spec = f->a->spec;
+    if (spec->old_rules && spec->each != EACH_FILE && !f->container && now->size > s->size &&
+        now->data_version != s->data_version && now->emptied <= s->data_version)
+        return true; /* taken for a log */
+    return attempt_has_pinned(s, now);
 }
 
 /* A file that was replaced is no deleted item: an incremental job must not publish a result without it. */
@@ -88,6 +92,14 @@ static bool is_deleted_item(const struct feeder *f, const struct split_record *s
     return no == -ENOENT || no == -ENOTDIR;
 }
 
+/* raftfs-run takes no snapshots, and a later stage reads none. */
+static const char *change_advice(const struct attempt *a)
+{
+    return a->s && !a->spec->stage && !a->spec->snapshot
+               ? " (to read files as they were then, write snapshot: yes)"
+               : "";
+}
+
 /* The file must still be what was planned, and the job's user allowed to read it. */
 static int check_input(struct feeder *f, const struct split_record *s)
 {
@@ -97,8 +109,8 @@ static int check_input(struct feeder *f, const struct split_record *s)
     if (removed || (rc == 0 && !is_pinned(f, s, &attr))) {
         f->changed = true;
         return errmsg_set(&f->msg, -ERR_FAILED,
-                          "input changed: %.*s is not what it was when the job began",
-                          (int)s->path.n, (const char *)s->path.p);
+                          "input changed: %.*s is not what it was when the job began%s",
+                          (int)s->path.n, (const char *)s->path.p, change_advice(f->a));
     }
     if (rc == 0) {
         f->attr = attr;
@@ -152,7 +164,7 @@ int feed_place(struct feeder *f, uint64_t at)
     return feed_frame(f, TASK_AT, p, sizeof p);
 }
 
-static int is_binary(struct feeder *f, struct volume_file *file, const struct split_record *s, bool *ret)
+int feed_is_binary(struct feeder *f, struct volume_file *file, const struct split_record *s, bool *ret)
 {
     if (file) {
         int no = binary_file_detect(file, s->size, ret);
@@ -172,7 +184,7 @@ static int end_lines(struct feeder *f, struct volume_file *file, const struct sp
     const struct spec *spec = f->a->spec;
     bool open = split_needs_newline(l) && !spec->table.syntax, binary = false;
     bool whole = !s->start && s->end == s->size;
-    int rc = whole && input_may_be_binary(spec) && (open || spec->skip_bad) ? is_binary(f, file, s, &binary) : 0;
+    int rc = whole && input_may_be_binary(spec) && (open || spec->skip_bad) ? feed_is_binary(f, file, s, &binary) : 0;
     if (binary)
         return feed_frame(f, TASK_BINARY, NULL, 0);
     return rc == 0 && open ? feed_data(f, (const uint8_t *)&l->mark, 1) : rc;
@@ -229,6 +241,20 @@ static int feed_fixed(struct feeder *f, struct volume_file *file, const struct s
     return rc ? rc : feed_bytes(f, file, s, from, to);
 }
 
+/* Tells the task what it cannot see of a compressed file. */
+static int feed_packed(struct feeder *f, const struct split_record *s)
+{
+    uint8_t p[TASK_PACKED_BYTES];
+    bool grown = false;
+    int rc = feed_has_grown(f, s, &grown);
+    if (rc < 0 || f->a->spec->old_rules || (!grown && s->end - s->start == s->size))
+        return rc;
+    put_le64(p, s->end - s->start);
+    put_le64(p + 8, s->size);
+    p[16] = grown;
+    return feed_frame(f, TASK_PACKED, p, sizeof p);
+}
+
 /* The members that begin in the split, as bytes. Lines go on from one to the next, so some more members
  * follow, for the end of the last line. */
 int feed_members(struct feeder *f, struct volume_file *file, const struct split_record *s)
@@ -244,7 +270,9 @@ int feed_members(struct feeder *f, struct volume_file *file, const struct split_
         no = compressed_split_next(file, p, to + REST, s->size, f->buf, &rest);
     if (no < 0)
         return feed_input_error(f, s, -no);
-    int rc = feed_bytes(f, file, s, from, to);
+    int rc = feed_packed(f, s);
+    if (rc == 0)
+        rc = feed_bytes(f, file, s, from, to);
     if (rc || f->a->sampling || to == s->size)
         return rc;
     rc = feed_frame(f, TASK_REST, &(uint8_t){rest < s->size}, 1);
@@ -351,12 +379,15 @@ static int feed_file(struct feeder *f, struct volume_file *file, uint32_t i)
         f->in_segment = owns_container(f, i);
         return f->in_segment ? feed_container(f, file, &f->splits[i]) : 0;
     }
+    struct split_record records = f->splits[i];
     f->in_segment = true;
+    if (rc == 0)
+        rc = feed_trim(f, file, &records);
     if (rc == 0 && !goes_on(f, i))
         rc = feed_segment_head(f, &f->splits[i]);
     if (rc == 0 && f->a->spec->table.syntax)
-        return feed_table(f, file, &f->splits[i], !goes_on(f, i));
-    return rc ? rc : feed_split(f, file, &f->splits[i]);
+        return feed_table(f, file, &records, !goes_on(f, i));
+    return rc ? rc : feed_split(f, file, &records);
 }
 
 static int feed_opened(struct feeder *f, uint32_t i)

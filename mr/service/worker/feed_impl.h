@@ -9,6 +9,7 @@
 #pragma once
 
 #include "mr/service/worker/attempt_impl.h"
+#include "mr/table/quote_state.h"
 #include "mr/task/taskio.h"
 
 #define FEED_CHUNK  INPUT_SHM_PIECE /* read at a time, through a pipe, too */
@@ -32,6 +33,14 @@ int feed_lines(struct feeder *f, struct volume_file *file, const struct split_re
 int feed_bytes(struct feeder *f, struct volume_file *file, const struct split_record *s,
                uint64_t at, uint64_t end);
 int feed_members(struct feeder *f, struct volume_file *file, const struct split_record *s);
+int feed_is_binary(struct feeder *f, struct volume_file *file, const struct split_record *s,
+                   bool *ret);
+
+/* feed_grown.c. Whether the file is read as records, and something was appended to it since the pin. */
+int feed_has_grown(struct feeder *f, const struct split_record *s, bool *ret);
+/* Lowers the size and the end of the split if its last record has proved to be unfinished. In a compressed file the
+ * task sees to that (TASK_PACKED). */
+int feed_trim(struct feeder *f, struct volume_file *file, struct split_record *s);
 
 /* small_inputs.c. Freed with g_free. */
 struct small_inputs *small_inputs_create(const struct spec *s);
@@ -43,3 +52,10 @@ bool small_inputs_has(const struct small_inputs *b, uint32_t i); /* without a re
 /* feed_table.c. begins_segment: it does not continue the previous split of a sample. */
 int feed_table(struct feeder *f, struct volume_file *file, const struct split_record *s,
                bool begins_segment);
+/* Exactly n bytes, at most FEED_CHUNK, that are not for the task. They are valid until the next read. */
+int feed_read_private(struct feeder *f, struct volume_file *file, const struct split_record *s,
+                      uint64_t at, size_t n, struct bytes *ret);
+/* The quote state at offset `to`. first: where quotes begin to count. */
+int feed_prove_state(struct feeder *f, struct volume_file *file, const struct split_record *s,
+                     const struct text_form *form, uint64_t first, uint64_t to,
+                     struct quote_scan *ret);

@@ -18,9 +18,8 @@
 
 #define COUNT_LINES_MAX GIB(4) /* read to find the line of an error */
 
-/* Reads n bytes to f->buf. file NULL: they are in f->small. */
-static int read_private(struct feeder *f, struct volume_file *file, const struct split_record *s,
-                        uint64_t at, size_t n, struct bytes *ret)
+int feed_read_private(struct feeder *f, struct volume_file *file, const struct split_record *s,
+                      uint64_t at, size_t n, struct bytes *ret)
 {
     int64_t k = file ? volume_read_pinned(file, f->buf, n, at) : (int64_t)n;
     if (k < 0)
@@ -39,10 +38,10 @@ static int read_private(struct feeder *f, struct volume_file *file, const struct
 
 /* --- CSV -------------------------------------------------------------------------------------- */
 
-/* The quote state at offset `to`. A sample only chooses bounds, so there the likely state will do. */
-static int prove_state(struct feeder *f, struct volume_file *file, const struct split_record *s,
-                       const struct text_form *form, uint64_t first, uint64_t to,
-                       struct quote_scan *ret)
+/* A sample only chooses bounds, so there the likely state will do. */
+int feed_prove_state(struct feeder *f, struct volume_file *file, const struct split_record *s,
+                     const struct text_form *form, uint64_t first, uint64_t to,
+                     struct quote_scan *ret)
 {
     struct quote_proof proof;
     for (uint64_t back = FEED_BEYOND;;
@@ -51,7 +50,8 @@ static int prove_state(struct feeder *f, struct volume_file *file, const struct 
         quote_proof_init(&proof, &form->dialect, at == first);
         while (at < to && !attempt_stopped(f->a)) {
             struct bytes text = BYTES_NONE;
-            int rc = read_private(f, file, s, at, MIN(to - at, FEED_CHUNK - at % FS_BLOCK), &text);
+            int rc =
+                feed_read_private(f, file, s, at, MIN(to - at, FEED_CHUNK - at % FS_BLOCK), &text);
             if (rc < 0)
                 return rc;
             quote_proof_feed(&proof, text);
@@ -98,7 +98,7 @@ static int feed_csv(struct feeder *f, struct volume_file *file, const struct spl
     struct csv_split c = {.end = MAX(s->end, first + 1), .skipping = s->start > first};
     c.done = first > form->mark_bytes && s->end <= first;
     c.at = c.skipping ? s->start - 1 : first;
-    int rc = c.skipping ? prove_state(f, file, s, form, first, c.at, &c.scan)
+    int rc = c.skipping ? feed_prove_state(f, file, s, form, first, c.at, &c.scan)
                         : feed_bytes(f, file, s, 0, s->start ? 0 : first);
     bool placed = !s->start;
     while (rc == 0 && !c.done && c.at < s->size && !attempt_stopped(f->a)) {
@@ -135,8 +135,8 @@ int feed_table(struct feeder *f, struct volume_file *file, const struct split_re
                           "%.*s is a compressed table, which cannot be split (write split: file)",
                           (int)s->path.n, (const char *)s->path.p);
     }
-    int rc = read_private(f, file, s, 0,
-                          MIN(s->size, f->compression ? FEED_CHUNK : TABLE_HEAD_BYTES), &head);
+    int rc = feed_read_private(f, file, s, 0,
+                               MIN(s->size, f->compression ? FEED_CHUNK : TABLE_HEAD_BYTES), &head);
     if (rc == 0 && begins_segment)
         rc = feed_frame(f, TASK_HEAD, head.p, head.n);
     if (rc || empty)

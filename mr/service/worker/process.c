@@ -494,6 +494,8 @@ static int process_run(struct process *p, struct feeder *f)
     if (p->a->kind == TASK_MAP) {
         attempt_count(p->a, bytes_str("raftfs\tmap-read-bytes"), f->read, false);
         attempt_count(p->a, bytes_str("raftfs\tmap-read-local-bytes"), f->read_near, false);
+        if (f->unfinished)
+            attempt_count(p->a, bytes_str(TASK_UNFINISHED_COUNTER), f->unfinished, false);
     }
     if (!feeding)
         return attempt_failed(p->a, -ERR_FAILED, "no thread to feed the task");

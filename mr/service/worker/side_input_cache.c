@@ -37,7 +37,7 @@ static int check_side(struct attempt *a, struct volume *v, const struct split_re
     const char *path = (const char *)s->path.p;
     if (no == -ESTALE && volume_snapshot(v))
         return snapshot_gone(a, s);
-    if (no == -ENOENT || no == -ESTALE || (no == 0 && !attempt_has_pinned(s, ret, true))) {
+    if (no == -ENOENT || no == -ESTALE || (no == 0 && !attempt_has_pinned(s, ret))) {
         a->end.fatal = true;
         return attempt_failed(a, -ERR_FAILED, "files: %.*s is not what it was when the job began",
                               n, path);

@@ -2,8 +2,10 @@
 #include "mr/task/io/input.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <string.h>
 #include <unistd.h>
+#include "mr/task/io/held_text.h"
 
 #define PIECE_BYTES MIB(1)
 
@@ -38,6 +40,19 @@ static int read_file_head(struct input *in, enum task_frame *ret_type, size_t *n
     if (rc == 0)
         enc_raw(&in->file_head, p, *n);
     return rc < 0 ? rc : task_read_head(in->t, ret_type, n);
+}
+
+/* The same for a frame TASK_PACKED. */
+static int read_packed(struct input *in, enum task_frame *ret_type, size_t *ret_n)
+{
+    uint8_t p[TASK_PACKED_BYTES];
+    int rc = task_read_body(in->t, p, sizeof p);
+    if (rc < 0)
+        return rc;
+    expansion_share(&in->expansion, get_le64(p), get_le64(p + 8));
+    if (p[16] && !in->held)
+        in->held = held_text_create(in->t->spec, in->at_start);
+    return task_read_head(in->t, ret_type, ret_n);
 }
 
 static int read_piece(struct input *in, size_t n, struct bytes *ret)
@@ -76,6 +91,8 @@ static int next_sent(struct input *in, input_reserve *reserve, void *ctx, struct
     int rc = task_read_head(in->t, &type, &n);
     if (rc == 0 && type == TASK_HEAD && !in->file_head.n)
         rc = read_file_head(in, &type, &n);
+    if (rc == 0 && type == TASK_PACKED && n == TASK_PACKED_BYTES)
+        rc = read_packed(in, &type, &n);
     if (rc == 0 && type == TASK_AT && n == 8)
         rc = read_place(in, &type, &n);
     if (rc == 0 && type == TASK_BINARY && n == 0) {
@@ -117,14 +134,35 @@ static uint8_t *reserve_frame(void *buffer, size_t n)
 static int next_packed(void *ctx, struct bytes *ret)
 {
     struct input *in = ctx;
-    return next_sent(in, reserve_frame, &in->packed, ret);
+    int rc = next_sent(in, reserve_frame, &in->packed, ret);
+    in->packed_bytes += rc > 0 ? ret->n : 0;
+    return rc;
 }
 
 /* --- compressed files ------------------------------------------------------------------------- */
 
+/* An archive or a disk image is not read as records, and may well consist of zeros. */
+static int check_expansion(struct input *in)
+{
+    if (in->t->spec->old_rules || in->container ||
+        !expansion_exceeded(&in->expansion, in->packed_bytes, in->text_bytes))
+        return 0;
+    if (in->sample && binary_detect(in->sample)) {
+        in->expansion.ratio = EXPANSION_ANY;
+        return 0;
+    }
+    return errmsg_set(&in->t->msg, -ERR_TOO_BIG,
+                      "%s expands to more than %" PRIu32
+                      " times its size (if that is expected, write expansion: any)",
+                      in->path, in->expansion.ratio);
+}
+
 static int decompress_more(struct input *in, uint8_t *p, size_t n, size_t *ret_n)
 {
     int rc = decompressor_read(in->decompressor, p, n, ret_n, &in->t->msg);
+    in->text_bytes += rc > 0 ? *ret_n : 0;
+    if (rc > 0 && check_expansion(in) < 0)
+        rc = -ERR_TOO_BIG;
     in->t->fatal = rc == -ERR_CORRUPT || rc == -ERR_FORMAT || rc == -ERR_TOO_BIG;
     return rc;
 }
@@ -198,7 +236,8 @@ static int end_text(struct input *in, uint8_t *p, size_t *ret_n)
                           in->path);
     int rc = input_discard(in);
     /* A table may have other line ends, and its reader ends the last line. */
-    if (rc < 0 || !in->open_line || !format_has_mark(&in->t->format) || in->t->spec->table.syntax)
+    if (rc < 0 || !in->open_line || in->held || !format_has_mark(&in->t->format) ||
+        in->t->spec->table.syntax)
         return rc;
     in->open_line = false;
     *p = (uint8_t)format_mark(&in->t->format);
@@ -254,6 +293,25 @@ static int next_text(struct input *in, uint8_t *p, size_t *ret_n)
     return 1;
 }
 
+/* As next_text, but without the unfinished record at the end of a file that has grown. Only the first bytes tell
+ * whether it has. */
+static int next_records(struct input *in, uint8_t *p, size_t *ret_n)
+{
+    for (;;) {
+        *ret_n = in->held ? held_text_take(in->held, p, PIECE_BYTES) : 0;
+        if (*ret_n || in->all_held)
+            return *ret_n > 0;
+        int rc = next_text(in, p, ret_n);
+        if (rc < 0 || !in->held || in->container)
+            return rc;
+        in->all_held = rc == 0;
+        if (rc > 0)
+            held_text_add(in->held, bytes_of(p, *ret_n));
+        else if (held_text_end(in->held, in->t->one_record))
+            task_counter(TASK_UNFINISHED_COUNTER, 1);
+    }
+}
+
 /* --- a segment -------------------------------------------------------------------------------- */
 
 int input_take_compression(struct input *in, size_t n)
@@ -305,6 +363,8 @@ void input_begin(struct input *in, const char *path, uint64_t offset)
     in->t->place = path;
     in->t->first = offset ? PLACE_UNKNOWN : 0;
     in->compression = s.compression;
+    in->at_start = !offset;
+    in->expansion = expansion_of(s.compression, in->t->spec->expansion, EXPANSION_FREE_BYTES);
     if (s.compression)
         in->decompressor = decompressor_create(&s);
     if (s.compression && !offset && input_may_be_binary(in->t->spec))
@@ -374,7 +434,7 @@ int input_next_into(struct input *in, input_reserve *reserve, void *ctx, struct 
     if (!in->decompressor)
         return in->ahead.n ? next_ahead(in, reserve, ctx, ret) : next_sent(in, reserve, ctx, ret);
     uint8_t *p = reserve(ctx, PIECE_BYTES);
-    rc = next_text(in, p, &n);
+    rc = next_records(in, p, &n);
     *ret = bytes_of(p, n);
     return rc;
 }
@@ -388,6 +448,7 @@ void input_end(struct input *in)
 {
     decompressor_destroy(TAKE(in->decompressor));
     g_free(TAKE(in->sample));
+    held_text_destroy(TAKE(in->held));
     enc_finish(&in->file_head);
     in->file_head = (struct enc){0};
 }

@@ -17,6 +17,7 @@
 #pragma once
 
 #include "mr/base/binary.h"
+#include "mr/base/expansion.h"
 #include "mr/task/task.h"
 #include "mr/task/io/decompress.h"
 
@@ -43,6 +44,11 @@ struct input {
     bool complete, cut;           /* the last line is; the file goes on after what is sent */
     bool open_line;               /* the last byte so far was no newline */
     struct binary_sample *sample; /* of the bytes so far; NULL: they are text in any case */
+    struct expansion expansion;
+    uint64_t packed_bytes, text_bytes; /* so far */
+    struct held_text *held;            /* NULL: the file has not grown since it was pinned */
+    bool all_held;                     /* that has got all of the text */
+    bool at_start;                     /* of the file */
 };
 
 /* Gives memory for n bytes. */
