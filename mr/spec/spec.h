@@ -180,6 +180,7 @@ struct spec {
     bool backup;         /* a late task may begin once more while it runs */
     int priority;        /* among the jobs of its user; the highest comes first */
     bool pipefail;       /* a pipeline fails with any of its parts */
+    bool own_pipefail;   /* the key is given */
     uint8_t ok_exit[32]; /* bit n: exit code n means success */
     uint64_t timeout_ms; /* without progress */
     uint64_t memory;     /* that each of the commands' processes may use */

@@ -20,6 +20,7 @@ char *spec_set_ok_exit(struct spec *s, const char *value)
 
 char *spec_set_pipefail(struct spec *s, const char *value)
 {
+    s->own_pipefail = true;
     s->pipefail = strcmp(value, "yes") == 0;
     if (s->pipefail || strcmp(value, "no") == 0)
         return NULL;

@@ -115,8 +115,8 @@ void spec_print(const struct spec *s, GString *out)
                            s->timeout_ms);
     g_string_append_printf(out, "memory     %" PRIu64 "\ndisk       %" PRIu64 "\n", s->memory,
                            s->disk);
-    if (s->pipefail)
-        g_string_append(out, "pipefail   yes\n");
+    if (s->own_pipefail)
+        g_string_append_printf(out, "pipefail   %s\n", s->pipefail ? "yes" : "no");
     if (s->skip_bad)
         g_string_append_printf(out, "skip-bad   %u\n", s->skip_bad);
     if (spec_is_last_stage(s))
