@@ -10,6 +10,7 @@
 struct entry {
     struct shell_pipeline pipeline; /* of a call, only the context */
     guint body, body_end;           /* of the function that it calls */
+    bool in_argument;               /* in a substitution whose status nothing can test */
 };
 
 struct function {
@@ -41,11 +42,12 @@ static void stop(struct parser *p)
     p->at += strlen(p->at);
 }
 
+/* context: one of enum shell_context. */
 static void add_context(struct parser *p, guint from, guint to, unsigned context)
 {
     for (guint i = from; i < to; i++) {
         struct entry *e = &g_array_index(p->entries, struct entry, i);
-        if ((e->pipeline.context & context) == context)
+        if ((e->pipeline.context & context) || (e->in_argument && (context & SHELL_TESTED)))
             continue;
         e->pipeline.context |= context;
         add_context(p, e->body, e->body_end, context);
@@ -328,7 +330,8 @@ static void describe(struct parser *p, char *const *words, struct shell_command 
         c->answers = f->answers;
         return;
     }
-    c->answers = answers_of(words);
+    const bool is_silent = g_strstr_len(p->text + c->begin, (gssize)(c->end - c->begin), "2>/dev/null");
+    c->answers = is_silent && strcmp(program_of(words[0]), "ls") == 0 ? ANSWERS_ANY : answers_of(words);
     c->is_program = !is_among(words[0], builtins) && !strpbrk(words[0], "$`");
     c->only_prints = is_among(words[0], " echo printf ");
     c->is_quiet = c->answers && has_quiet_option(words);
@@ -370,9 +373,12 @@ static void parse_simple(struct parser *p, struct shell_command *c)
         parse_function(p, words->pdata[0]);
         c->end = (size_t)(p->at - p->text);
     } else if (words->len) {
+        const guint end = p->entries->len;
+        for (guint i = first; i < end; i++)
+            g_array_index(p->entries, struct entry, i).in_argument = true;
         g_ptr_array_add(words, NULL);
         describe(p, (char **)words->pdata, c);
-        c->is_program &= p->entries->len == first;
+        c->is_program &= end == first;
     }
 }
 
@@ -544,9 +550,7 @@ static unsigned parse_and_or(struct parser *p)
         skip_newlines(p);
         answers = (is_or ? 0 : answers) | parse_pipeline(p);
     }
-    if (take(p, "&>"))
-        stop(p);
-    else if (take(p, "&"))
+    if (!g_str_has_prefix(p->at, "&>") && take(p, "&"))
         add_context(p, first, p->entries->len, SHELL_BACKGROUND);
     else if (!is_at_end_of_list(p) && !take(p, ";") && *p->at != '\n')
         stop(p);
@@ -564,7 +568,9 @@ static unsigned parse_list(struct parser *p)
 
 static void finish_pipeline(void *pipeline)
 {
-    g_clear_pointer(&((struct shell_pipeline *)pipeline)->commands, g_array_unref);
+    const struct shell_pipeline *p = pipeline;
+    if (p->commands)
+        g_array_unref(p->commands);
 }
 
 /* Is nothing but separators and comments left after it? */

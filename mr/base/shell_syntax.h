@@ -16,7 +16,7 @@ enum shell_answers {
     ANSWERS_1 = 1 << 0,     /* grep, diff, test */
     ANSWERS_123 = 1 << 1,   /* those under xargs */
     ANSWERS_COUNT = 1 << 2, /* those under parallel, which counts them up to 101 */
-    ANSWERS_ANY = 1 << 3,   /* a loop, whose status is only that of its last round */
+    ANSWERS_ANY = 1 << 3,   /* a loop, whose status is only that of its last round; ls that asks whether files exist */
 };
 
 struct shell_command {
@@ -34,6 +34,8 @@ enum shell_context {
     SHELL_CONDITION = 1 << 2, /* of if, while or until; or after ! */
     SHELL_BACKGROUND = 1 << 3,
     SHELL_PIPED = 1 << 4, /* within a command of another pipeline that is not the last */
+    /* These do not reach a substitution in a command's arguments, whose status is lost. */
+    SHELL_TESTED = SHELL_BEFORE_AND | SHELL_BEFORE_OR | SHELL_CONDITION,
 };
 
 struct shell_pipeline {

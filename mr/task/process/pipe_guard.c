@@ -147,7 +147,7 @@ static void wrap_pipeline(struct rewriting *r, const struct shell_pipeline *p)
     if (mode == MODE_NONE || n - first < 2)
         return;
     const bool collects = !p->ends_script || p->context;
-    const bool is_tested = p->context & (SHELL_BEFORE_AND | SHELL_BEFORE_OR | SHELL_CONDITION);
+    const bool is_tested = p->context & SHELL_TESTED;
     const guint last = r->g->commands->len + n - first - 1;
     /* A function, because the text of a here-document may follow only after the substitution has ended. */
     insert(r, command_at(p, 0)->begin,
@@ -207,15 +207,16 @@ void pipe_guard_init(struct pipe_guard *g, const struct spec *spec, const char *
 
 void pipe_guard_finish(struct pipe_guard *g)
 {
-    g_clear_pointer(&g->script, g_free);
-    g_clear_pointer(&g->commands, g_array_unref);
+    g_free(TAKE(g->script));
+    if (g->commands)
+        g_array_unref(TAKE(g->commands));
 }
 
 /* --- its outcome ------------------------------------------------------------------------------ */
 
 int pipe_guard_judge(const struct pipe_guard *g, const char *records, int status)
 {
-    g_autofree bool *ended = g_new0(bool, g->commands->len + 1);
+    bool *ended = g_new0(bool, g->commands->len + 1);
     g_auto(GStrv) all = g_strsplit(records, ",", -1);
     for (char **record = all; *record && WIFEXITED(status); record++) {
         char *end;
@@ -223,10 +224,13 @@ int pipe_guard_judge(const struct pipe_guard *g, const char *records, int status
         if (*end != '=' || number >= g->commands->len)
             continue;
         const int code = (uint8_t)g_ascii_strtoull(end + 1, NULL, 10);
-        if (code && !ended[number + 1] && !g_array_index(g->commands, struct guarded, number).is_last)
-            return W_EXITCODE(code, 0) | (int)(number + 1) << NUMBER_SHIFT;
+        if (code && !ended[number + 1] && !g_array_index(g->commands, struct guarded, number).is_last) {
+            status = W_EXITCODE(code, 0) | (int)(number + 1) << NUMBER_SHIFT;
+            break;
+        }
         ended[number] = true;
     }
+    g_free(ended);
     return status;
 }
 

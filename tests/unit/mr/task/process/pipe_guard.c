@@ -73,13 +73,13 @@ static int set_up(void **state UNUSED)
                : -1;
 }
 
-#define FOR_EACH_SHELL(shell)                                                                      \
+#define FOR_EACH_SHELL()                                                                      \
     for (const char *const *shell = shells; shell < shells + ARRAY_LEN(shells); shell++)           \
         if (access(*shell, X_OK) == 0)
 
 static void expect(const char *keys, const char *text, int code, const char *out, const char *why)
 {
-    FOR_EACH_SHELL(shell) {
+    FOR_EACH_SHELL() {
         const struct outcome o = run(*shell, keys, text, true);
         if ((code != ANY_CODE && o.code != code) || (out && strcmp(o.out, out) != 0) || !strstr(o.why, why) || (*why && o.succeeded))
             fail_msg("%s: %s\ngave %d%s and \"%s\"", *shell, text, o.code, o.why, o.out);
@@ -88,7 +88,7 @@ static void expect(const char *keys, const char *text, int code, const char *out
 
 static void expect_as_plain(const char *text)
 {
-    FOR_EACH_SHELL(shell) {
+    FOR_EACH_SHELL() {
         const struct outcome want = run(*shell, "", text, false), got = run(*shell, "", text, true);
         if (got.code != want.code || strcmp(got.out, want.out) != 0 || *got.why)
             fail_msg("%s: %s\ngave %d%s and \"%s\", not %d and \"%s\"", *shell, text, got.code, got.why, got.out,
@@ -149,6 +149,7 @@ static const char *const places[] = {
     "@ | grep -c a",
     "@ | grep -q none; echo $?",
     "A=$(@ | cat) printenv A | cat",
+    "if [ \"$(@ | wc -l)\" -gt 0 ]; then echo some; fi",
     "timeout 60 @ | cat",
     "echo a | xargs sh -c 'exec @' | cat; @ | cat",
 };
@@ -214,6 +215,7 @@ TEST_WITH(an_answer_is_no_failure, set_up, NULL)
     static const char *const texts[] = {
         "grep none | sort",
         "grep -c none | cat",
+        "ls none* 2>/dev/null | wc -l",
         "LC_ALL=C /bin/grep none | cat",
         "timeout 60 env A=b egrep none | cat",
         "GREP=grep; \"${GREP}\" none | cat",
@@ -300,7 +302,7 @@ TEST_WITH(the_guard_keeps_any_valid_script_valid, set_up, NULL)
                                                 b + g_rand_int_range(rand, 0, (gint32)strlen(b)));
         struct pipe_guard g;
         pipe_guard_init(&g, spec, text);
-        FOR_EACH_SHELL(shell)
+        FOR_EACH_SHELL()
             if (g.script && !is_valid(*shell, g.script) && is_valid(*shell, text))
                 fail_msg("%s: %s", *shell, text);
         pipe_guard_finish(&g);
