@@ -172,17 +172,6 @@ TEST(a_file_is_deleted_only_if_the_listing_has_it_under_no_name)
     rig_end(&b.g);
 }
 
-TEST(a_file_that_was_compressed_meanwhile_does_not_count_twice)
-{
-    struct batch b;
-    g_string_free(begin(&b, 3), TRUE);
-    batch_save(&b, "100.gz", "packed\n");
-    batch_save(&b, "100", NULL);
-    batch_resume(&b, "done");
-    batch_expect_output(&b, "packed\n102\n");
-    rig_end(&b.g);
-}
-
 TEST(a_compressed_file_that_was_an_item_of_its_own_replaces_no_deleted_one)
 {
     struct batch b;
@@ -213,8 +202,8 @@ TEST(a_new_item_wins_the_name_and_the_other_files_stay)
     struct batch b;
     begin_naming(&b, BATCH_ITEMS);
     delete_files(&b, 100, 103);
-    batch_save(&b, "100-same-task", "100\n");
-    batch_save(&b, "other-task", "101\n");
+    batch_save(&b, "100-same-task", "100\nno copy\n");
+    batch_save(&b, "other-task", "101\nno copy\n");
     batch_save(&b, "directory", "102/a\n");
     for (unsigned i = 0; i < 2; i++) {
         batch_resume(&b, "done");
@@ -334,11 +323,10 @@ static void kill_later(void *ambush)
         x->done = rig_ctl(x->g, "x", "kill") == 0;
 }
 
-static void compress_file(struct batch *b, unsigned number)
+static void move_by_copying(struct batch *b, unsigned number)
 {
-    g_autofree char *name = g_strdup_printf("0%u", number),
-                    *packed = g_strconcat(name, ".gz", NULL);
-    batch_save(b, packed, "new\n");
+    g_autofree char *name = g_strdup_printf("0%u", number), *copy = g_strconcat(name, "c", NULL);
+    batch_save(b, copy, "new\n");
     batch_save(b, name, NULL);
 }
 
@@ -348,12 +336,12 @@ TEST(a_plan_may_be_interrupted_at_any_write)
     struct batch b;
     g_autoptr(GString) all = begin(&b, 18);
     delete_files(&b, 102, 118);
-    for (unsigned writes = 1; writes <= 8; writes++) {
+    for (unsigned writes = 1; writes <= 9; writes++) {
         struct ambush x = {&b.g, writes};
         g_autofree char *name = g_strdup_printf("0%u", 99 - writes);
         batch_save(&b, name, "new\n");
         if (writes > 1)
-            compress_file(&b, 99 - (writes - 1));
+            move_by_copying(&b, 99 - (writes - 1));
         batch_flag(&b, "hold-101", true);
         kill_later(&x);
         T_OK(rig_ctl(&b.g, "x", "resume"));
