@@ -2,16 +2,9 @@
 #include "mr/finished_files.h"
 
 #include "mr/base/compression.h"
-#include "mr/glob.h"
 
-struct unfinished_file {
-    struct split_record input;
-    bool failed;
-};
-
-/* unfinished: of struct unfinished_file; or NULL. */
-static int classify_files(const struct batch_run *r, const struct task_record *t,
-                          struct bytes splits, GArray *to, GArray *unfinished)
+int finished_files_of_task(const struct batch_run *r, const struct task_record *t,
+                           struct bytes splits, GArray *finished, GArray *unfinished)
 {
     struct journal *saved CLEANUP(journal_destroy) = journal_create();
     struct split_record *inputs;
@@ -26,191 +19,202 @@ static int classify_files(const struct batch_run *r, const struct task_record *t
         while (x && x->state != ITEM_DONE)
             x = journal_claim(saved, &key);
         if (x)
-            g_array_append_vals(to, &(struct finished_file){inputs[i], *x}, 1);
+            g_array_append_vals(finished, &(struct finished_file){inputs[i], *x}, 1);
         else if (!recorded && t->winner)
-            g_array_append_vals(to, &(struct finished_file){inputs[i]}, 1);
-        else if (unfinished)
+            g_array_append_vals(finished, &(struct finished_file){inputs[i]}, 1);
+        else
             g_array_append_vals(unfinished, &(struct unfinished_file){inputs[i], recorded}, 1);
     }
     return rc;
 }
 
-int finished_files_of_task(const struct batch_run *r, const struct task_record *t,
-                           struct bytes splits, GArray *to)
+int finished_files_load_splits(const struct batch_run *r, struct state_pair **ret, size_t *ret_n)
 {
-    return classify_files(r, t, splits, to, NULL);
+    return state_scan(
+        r->state, r->arena, key_splits(r->arena, r->state->shards, r->name, r->epoch, 0),
+        key_splits(r->arena, r->state->shards, r->name, r->epoch, UINT32_MAX), ret, ret_n);
 }
 
-/* --- deleted inputs --------------------------------------------------------------------------- */
+struct bytes path_stem(struct bytes path)
+{
+    return bytes_of(path.p, path.n - strlen(compression_suffix(compression_of(path))));
+}
 
-struct search {
-    const struct batch_run *run;
-    GHashTable *paths; /* of the listing, and of what was found so far */
-    GHashTable *files; /* of the listing, by inode */
-    GHashTable *stems; /* of the listing's files that were no items so far */
-    GArray *found, *unfinished;
-    struct errmsg *msg;
-};
+/* --- looking up ------------------------------------------------------------------------------- */
 
-static struct glob_file *find_by_inode(const struct search *s, const struct split_record *input)
+/* All names of a file give the same element. */
+static struct listed_file *find_by_inode(const struct input_survey *s,
+                                         const struct split_record *input)
 {
     const struct glob_file file = {.ino = input->ino, .snapshot = input->snapshot};
-    return g_hash_table_lookup(s->files, &file);
+    return g_hash_table_lookup(s->by_inode, &file);
 }
 
-/* The path without the suffix of a compressed file; g_free. */
-static char *stem_of(struct bytes path)
+const struct listed_file *input_survey_find(const struct input_survey *s,
+                                            const struct split_record *input)
 {
-    return g_strndup((const char *)path.p,
-                     path.n - strlen(compression_suffix(compression_of(path))));
+    const struct listed_file *f = g_hash_table_lookup(s->by_path, &input->path);
+    return f && split_same_file(&f->input, input) ? f : find_by_inode(s, input);
 }
 
-/* A file that was compressed or decompressed, as by logrotate, is still there, and must not count twice. */
-static bool is_missing(const struct search *s, const struct split_record *input)
+const struct finished_file *input_survey_finished(const struct input_survey *s, struct bytes path)
 {
-    g_autofree char *path = g_strndup((const char *)input->path.p, input->path.n);
-    if (g_hash_table_contains(s->paths, path) || find_by_inode(s, input))
-        return false;
-    g_autofree char *stem = stem_of(input->path);
-    return !g_hash_table_contains(s->stems, stem);
+    return g_hash_table_lookup(s->finished, &path);
 }
 
-static void add_known(const struct search *s, const struct split_record *input, GHashTable *known)
+bool input_survey_has_new_stem(const struct input_survey *s, struct bytes path)
 {
-    struct glob_file *listed = find_by_inode(s, input);
-    if (listed)
-        g_hash_table_add(known, listed);
+    const struct bytes stem = path_stem(path);
+    return g_hash_table_contains(s->new_stems, &stem);
 }
 
-/* For a task that an interrupted plan may have given new files: only those that have run were items before. */
-static int add_known_by_journal(const struct search *s, const struct task_record *t,
-                                struct bytes splits, GHashTable *known)
+/* --- the survey ------------------------------------------------------------------------------- */
+
+struct surveyor {
+    struct input_survey *s;
+    const struct batch_run *run;
+    GHashTable *watched;
+    bool trusts_splits;
+    GArray *unfinished; /* of the tasks whose journals were read */
+};
+
+static void index_listing(struct input_survey *s, struct arena *a, const GArray *listing)
 {
-    g_autoptr(GArray) done = g_array_new(FALSE, FALSE, sizeof(struct finished_file));
-    g_autoptr(GArray) rest = g_array_new(FALSE, FALSE, sizeof(struct unfinished_file));
-    const int rc = classify_files(s->run, t, splits, done, rest);
-    for (guint i = 0; i < done->len; i++)
-        add_known(s, &g_array_index(done, struct finished_file, i).input, known);
-    for (guint i = 0; i < rest->len; i++)
-        if (g_array_index(rest, struct unfinished_file, i).failed)
-            add_known(s, &g_array_index(rest, struct unfinished_file, i).input, known);
-    return rc;
+    s->n_listed = listing->len;
+    s->listed = arena_array(a, listing->len + 1, sizeof *s->listed);
+    for (guint i = 0; i < listing->len; i++) {
+        struct glob_file *f = &g_array_index(listing, struct glob_file, i);
+        s->listed[i] = (struct listed_file){f, split_of_listed(f)};
+        g_hash_table_insert(s->by_path, &s->listed[i].input.path, &s->listed[i]);
+        g_hash_table_insert(s->by_inode, f, &s->listed[i]);
+    }
 }
 
-static int add_known_by_splits(const struct search *s, struct bytes splits, GHashTable *known)
+static void add_known(const struct input_survey *s, const struct split_record *input)
+{
+    struct listed_file *f = g_hash_table_lookup(s->by_path, &input->path);
+    if (f)
+        f->known_path = true;
+    if (!(f = find_by_inode(s, input)))
+        return;
+    f->known_inode = true;
+    f->known_version |= split_same_version(&f->input, input);
+}
+
+/* After an interrupted plan an item may come twice. */
+static void add_finished(const struct surveyor *x, const GArray *finished)
+{
+    for (guint i = 0; i < finished->len; i++) {
+        const struct finished_file *f = &g_array_index(finished, struct finished_file, i);
+        add_known(x->s, &f->input);
+        if (input_survey_finished(x->s, f->input.path))
+            continue;
+        struct finished_file *own = arena_array(x->run->arena, 1, sizeof *own);
+        *own = *f;
+        g_hash_table_insert(x->s->finished, &own->input.path, own);
+        if (!g_hash_table_contains(x->s->by_path, &own->input.path))
+            g_ptr_array_add(x->s->gone, own);
+    }
+}
+
+static void add_unfinished(const struct input_survey *s, const GArray *unfinished, bool only_failed)
+{
+    for (guint i = 0; i < unfinished->len; i++) {
+        const struct unfinished_file *f = &g_array_index(unfinished, struct unfinished_file, i);
+        if (f->failed || !only_failed)
+            add_known(s, &f->input);
+    }
+}
+
+/* Most tasks have only unchanged files, and their journals are not read. */
+static int add_task(const struct surveyor *x, const struct task_record *t, struct bytes splits)
 {
     struct arena a CLEANUP(arena_finish) = {0};
     struct split_record *inputs;
     uint32_t n = 0;
-    const int rc = dec_splits(splits, &a, &inputs, &n);
-    for (uint32_t i = 0; i < n && rc == 0; i++)
-        add_known(s, &inputs[i], known);
-    return rc;
-}
-
-/* Fills `stems`. earlier: the finished items that an interrupted plan has saved; or NULL. */
-static int find_new_files(struct search *s, const GArray *listing, const GArray *earlier,
-                          const struct state_task *tasks, const struct state_pair *splits, size_t n)
-{
-    g_autoptr(GHashTable) known = glob_file_set_create();
-    const guint n_earlier = earlier ? earlier->len : 0;
-    int rc = 0;
-    for (guint i = 0; i < n_earlier; i++)
-        add_known(s, &g_array_index(earlier, struct finished_file, i).input, known);
-    for (size_t i = 0; i < n && rc == 0; i++)
-        rc = n_earlier && !tasks[i].rec.winner
-                 ? add_known_by_journal(s, &tasks[i].rec, splits[i].value, known)
-                 : add_known_by_splits(s, splits[i].value, known);
-    for (guint i = 0; i < listing->len; i++) {
-        const struct glob_file *f = &g_array_index(listing, struct glob_file, i);
-        if (!g_hash_table_contains(known, f))
-            g_hash_table_add(s->stems, stem_of(bytes_str(f->path)));
-    }
-    return rc;
-}
-
-static int add_missing(struct search *s, const GArray *finished)
-{
-    for (guint i = 0; i < finished->len; i++) {
-        const struct finished_file *f = &g_array_index(finished, struct finished_file, i);
-        if (!is_missing(s, &f->input))
-            continue;
-        const char *path = arena_printf(s->run->arena, "%.*s", (int)f->input.path.n,
-                                        (const char *)f->input.path.p);
-        if (!f->entry.id)
-            return errmsg_set(
-                s->msg, -ERR_CONFIG,
-                "%s was deleted, and its results would be lost because the job has no "
-                "list of them (restore the file, or give the rest to another job)",
-                path);
-        g_hash_table_add(s->paths, (void *)(uintptr_t)path);
-        g_array_append_vals(s->found, f, 1);
-    }
-    return 0;
-}
-
-/* Most tasks miss nothing, and their journals are not read. */
-static int search_task(struct search *s, const struct task_record *t, struct bytes splits)
-{
-    struct arena a CLEANUP(arena_finish) = {0};
-    struct split_record *inputs;
-    uint32_t n = 0, i = 0;
+    const bool trusted = x->trusts_splits || t->winner;
+    bool unchanged = trusted;
     int rc = dec_splits(splits, &a, &inputs, &n);
-    while (i < n && !is_missing(s, &inputs[i]))
-        i++;
-    if (i == n)
+    for (uint32_t i = 0; i < n && trusted; i++) {
+        const struct listed_file *f = g_hash_table_lookup(x->s->by_path, &inputs[i].path);
+        add_known(x->s, &inputs[i]);
+        unchanged &= f && split_same_version(&f->input, &inputs[i]) &&
+                     !g_hash_table_contains(x->watched, &inputs[i].path);
+    }
+    if (rc < 0 || unchanged)
         return rc;
     g_autoptr(GArray) finished = g_array_new(FALSE, FALSE, sizeof(struct finished_file));
-    rc = classify_files(s->run, t, splits, finished, s->unfinished);
-    return rc < 0 ? rc : add_missing(s, finished);
+    rc = finished_files_of_task(x->run, t, splits, finished, x->unfinished);
+    add_finished(x, finished);
+    return rc;
+}
+
+static void find_new_files(struct input_survey *s, struct arena *a)
+{
+    for (struct listed_file *f = s->listed; f < s->listed + s->n_listed; f++) {
+        const struct listed_file *marked = find_by_inode(s, &f->input);
+        f->known_inode = marked->known_inode;
+        f->known_version = marked->known_version;
+        if (f->known_inode)
+            continue;
+        struct bytes *stem = arena_array(a, 1, sizeof *stem);
+        *stem = path_stem(f->input.path);
+        g_hash_table_add(s->new_stems, stem);
+    }
 }
 
 /* This comes last, because after an interrupted plan another task may have the result of an item. */
-static struct dropped_files count_dropped(const struct search *s)
+static void count_dropped(struct input_survey *s, const GArray *unfinished)
 {
-    struct dropped_files n = {0};
-    for (guint i = 0; i < s->unfinished->len; i++) {
-        const struct unfinished_file *f = &g_array_index(s->unfinished, struct unfinished_file, i);
-        if (is_missing(s, &f->input)) {
-            n.all++;
-            n.untried += !f->failed;
-        }
+    for (guint i = 0; i < unfinished->len; i++) {
+        const struct unfinished_file *f = &g_array_index(unfinished, struct unfinished_file, i);
+        if (g_hash_table_contains(s->by_path, &f->input.path) || find_by_inode(s, &f->input) ||
+            input_survey_finished(s, f->input.path) || input_survey_has_new_stem(s, f->input.path))
+            continue;
+        s->dropped.all++;
+        s->dropped.untried += !f->failed;
     }
-    return n;
 }
 
-int finished_files_deleted(const struct batch_run *r, const GArray *listing, const GArray *more,
-                           GArray *to, struct dropped_files *ret_dropped, struct errmsg *msg)
+int input_survey_init(struct input_survey *s, const struct batch_run *r, const GArray *listing,
+                      const struct moved_items *moved, GHashTable *watched, struct errmsg *msg)
 {
-    g_autoptr(GHashTable) paths = g_hash_table_new(g_str_hash, g_str_equal);
-    g_autoptr(GHashTable) files = glob_file_set_create();
+    *s = (struct input_survey){.gone = g_ptr_array_new(),
+                               .by_path = g_hash_table_new(bytes_key_hash, bytes_key_equal),
+                               .by_inode = glob_file_set_create(),
+                               .new_stems = g_hash_table_new(bytes_key_hash, bytes_key_equal),
+                               .finished = g_hash_table_new(bytes_key_hash, bytes_key_equal)};
     g_autoptr(GArray) unfinished = g_array_new(FALSE, FALSE, sizeof(struct unfinished_file));
-    g_autoptr(GHashTable) stems = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
-    struct search s = {r, paths, files, stems, to, unfinished, msg};
-    for (guint i = 0; i < listing->len; i++) {
-        struct glob_file *f = &g_array_index(listing, struct glob_file, i);
-        g_hash_table_add(paths, (void *)(uintptr_t)f->path);
-        g_hash_table_add(files, f);
-    }
+    const struct surveyor x = {s, r, watched, !moved->only_finished, unfinished};
     struct state_task *tasks = NULL;
     struct state_pair *splits = NULL;
     size_t n_tasks = 0, n_splits = 0;
+    index_listing(s, r->arena, listing);
+    add_finished(&x, moved->finished);
     int rc = state_some_tasks(r->state, r->arena, r->name, r->epoch, TASK_MAP, 0, UINT32_MAX,
                               &tasks, &n_tasks);
     if (rc == 0)
-        rc = state_scan(r->state, r->arena,
-                        key_splits(r->arena, r->state->shards, r->name, r->epoch, 0),
-                        key_splits(r->arena, r->state->shards, r->name, r->epoch, UINT32_MAX),
-                        &splits, &n_splits);
+        rc = finished_files_load_splits(r, &splits, &n_splits);
     if (rc == 0 && n_tasks != n_splits)
         rc = -ERR_CORRUPT;
-    if (rc == 0)
-        rc = find_new_files(&s, listing, more, tasks, splits, n_tasks);
-    if (rc == 0 && more)
-        rc = add_missing(&s, more);
     for (size_t i = 0; i < n_tasks && rc == 0; i++)
-        rc = search_task(&s, &tasks[i].rec, splits[i].value);
-    if (rc == 0)
-        *ret_dropped = count_dropped(&s);
-    return rc == -ERR_CORRUPT ? errmsg_set(msg, -ERR_CONFIG, RESUME_INCOMPLETE) : rc;
+        rc = add_task(&x, &tasks[i].rec, splits[i].value);
+    if (rc < 0)
+        return rc == -ERR_CORRUPT ? errmsg_set(msg, -ERR_CONFIG, RESUME_INCOMPLETE) : rc;
+    add_unfinished(s, moved->unfinished, false);
+    add_unfinished(s, unfinished, true);
+    find_new_files(s, r->arena);
+    count_dropped(s, unfinished);
+    return 0;
+}
+
+void input_survey_finish(struct input_survey *s)
+{
+    if (!s->gone)
+        return;
+    g_ptr_array_unref(s->gone);
+    g_hash_table_unref(s->by_path);
+    g_hash_table_unref(s->by_inode);
+    g_hash_table_unref(s->new_stems);
+    g_hash_table_unref(s->finished);
 }

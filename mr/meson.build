@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # No cluster, and no files but raftfs-task's own and control groups.
 mr_base_lib = static_library('mr_base',
-  'base/binary.c', 'base/journal.c', 'base/protobuf.c', 'base/remove_tree.c', 'base/walk_files.c',
+  'base/binary.c', 'base/content_digest.c', 'base/journal.c', 'base/protobuf.c', 'base/remove_tree.c', 'base/walk_files.c',
   'base/cgroup.c', 'base/compression.c', 'base/escape.c', 'base/format.c', 'base/literals.c',
   'base/lookalike.c', 'base/remarks.c', 'spec/spec_rows.c', 'spec/spec_spelling.c',
   'base/iso_time.c', 'spec/spec_null.c', 'spec/spec_stage.c',
@@ -58,7 +58,7 @@ mr_task_dep = declare_dependency(
 native_include = include_directories('include')
 raftfs_task = executable('raftfs-task',
   'task/io/item_file.c', 'task/io/spool.c', 'task/process/items.c', 'task/process/item_output.c', 'task/process/run_dir.c',
-  'task/process/item_journal.c',
+  'task/process/item_journal.c', 'task/task_digest.c',
   'task/io/in_files.c', 'task/process/file_command.c',
   'task/process/printed_header.c', 'task/process/piped_header.c', 'task/process/copied_rows.c',
   'task/io/held_text.c', 'task/io/map_table.c', 'task/task_check.c',
@@ -80,6 +80,7 @@ mr_lib = static_library('mr',
   'own_snapshot.c', 'resume.c', 'jobs/refusal.c', 'jobs/resume_ctl.c',
   'service/worker/command_advice.c', 'journal_rows.c', 'service/coord/inherit.c',
   'finished_files.c', 'service/coord/carry_over.c', 'service/coord/superseded_files.c',
+  'service/coord/copies.c', 'service/coord/file_digest.c', 'service/coord/successors.c', 'user_process.c',
   'service/worker/journal_load.c', 'service/worker/journal_store.c',
   'glob_errors.c', 'glob_repeats.c', 'input_privacy.c',
   'job_acl.c', 'location.c', 'parallel.c', 'preview.c',

@@ -5,7 +5,6 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
-#include <spawn.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/syscall.h>
@@ -13,10 +12,10 @@
 #include <unistd.h>
 #include "mr/base/escape.h"
 #include "mr/task/taskio.h"
+#include "mr/user_process.h"
 
 #define FILES_MAX   16
 #define WAIT_MS     10000
-#define NOBODY      65534
 #define FAILED_HEAD 9 /* exit code, signal, fatal */
 
 /* --- the request ------------------------------------------------------------------------------ */
@@ -73,31 +72,6 @@ static void add_files(const struct preview *p, struct enc *e)
 
 /* --- the process ------------------------------------------------------------------------------ */
 
-static bool spawn(const struct preview *p, const int fds[4], pid_t *ret)
-{
-    g_autofree char *uid = g_strdup_printf("--uid=%u", p->who->uid ? p->who->uid : NOBODY);
-    g_autofree char *gid = g_strdup_printf("--gid=%u", p->who->uid ? p->who->gid : NOBODY);
-    char *argv[6] = {(char *)"raftfs-task", (char *)"check"}, **arg = argv + 2, *env[] = {NULL};
-    posix_spawn_file_actions_t actions;
-    posix_spawnattr_t attr;
-    if (!p->spec->old_rules)
-        *arg++ = (char *)"--new-rules";
-    if (geteuid() == 0) {
-        *arg++ = uid;
-        *arg = gid;
-    }
-    posix_spawn_file_actions_init(&actions);
-    for (int i = 0; i < 4; i++)
-        posix_spawn_file_actions_adddup2(&actions, fds[i], i);
-    posix_spawn_file_actions_addclosefrom_np(&actions, 4);
-    posix_spawnattr_init(&attr);
-    posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETSID);
-    int no = posix_spawn(ret, p->program, &actions, &attr, argv, env);
-    posix_spawnattr_destroy(&attr);
-    posix_spawn_file_actions_destroy(&actions);
-    return no == 0;
-}
-
 /* The user can stop the process, so the wait is bounded. */
 static void await(pid_t pid)
 {
@@ -113,14 +87,9 @@ static void await(pid_t pid)
         close(ended.fd);
 }
 
-/* Above the descriptors that the process gets, so that setting up one cannot replace another. */
 static int open_memory(void)
 {
-    int low = memfd_create("raftfs preview", MFD_CLOEXEC);
-    int fd = low < 0 ? -1 : fcntl(low, F_DUPFD_CLOEXEC, 4);
-    if (low >= 0)
-        close(low);
-    return fd;
+    return user_process_move_fd(memfd_create("raftfs preview", MFD_CLOEXEC));
 }
 
 static int take_answer(const int fds[4], GString *out, struct errmsg *msg)
@@ -164,7 +133,8 @@ int preview_input(const struct preview *p, GString *out, struct errmsg *msg)
     int rc = 0;
     if (MIN(MIN(fds[0], fds[1]), MIN(fds[2], fds[3])) >= 0 &&
         pwrite(fds[TASK_IN], request.p, request.n, 0) == (ssize_t)request.n &&
-        spawn(p, fds, &pid)) {
+        user_process_start(p->program, "check", s->old_rules ? NULL : "--new-rules", p->who, fds,
+                           &pid)) {
         await(pid);
         rc = take_answer(fds, out, msg);
     }

@@ -20,6 +20,22 @@ struct item_key item_key_of(struct bytes path, struct bytes contents)
 
 /* --- the format ------------------------------------------------------------------------------- */
 
+static void enc_digest(struct enc *e, const struct content_digest *x)
+{
+    enc_u64(e, x->size);
+    enc_u64(e, x->head);
+    enc_u64(e, x->ecma);
+    enc_u64(e, x->jones);
+}
+
+static void dec_digest(struct dec *d, struct content_digest *ret)
+{
+    ret->size = dec_u64(d);
+    ret->head = dec_u64(d);
+    ret->ecma = dec_u64(d);
+    ret->jones = dec_u64(d);
+}
+
 void enc_journal_entry(struct enc *e, const struct journal_entry *x)
 {
     const size_t start = e->n;
@@ -37,13 +53,15 @@ void enc_journal_entry(struct enc *e, const struct journal_entry *x)
     enc_u64(e, x->printed);
     enc_bytes(e, x->counters);
     enc_bytes(e, x->files);
+    if (x->has_digest)
+        enc_digest(e, &x->digest);
     put_le32(e->p + start, (uint32_t)(e->n - start - sizeof(uint32_t)));
 }
 
 bool dec_journal_entry(struct dec *d, struct journal_entry *ret)
 {
     struct dec fields = dec_of(dec_bytes(d));
-    struct journal_entry x;
+    struct journal_entry x = {0};
     const struct bytes key = dec_raw(&fields, sizeof x.key);
     x.id = dec_u64(&fields);
     x.state = (enum item_state)dec_u8(&fields);
@@ -57,6 +75,9 @@ bool dec_journal_entry(struct dec *d, struct journal_entry *ret)
     x.printed = dec_u64(&fields);
     x.counters = dec_bytes(&fields);
     x.files = dec_bytes(&fields);
+    x.has_digest = fields.n > 0;
+    if (x.has_digest)
+        dec_digest(&fields, &x.digest);
     if (!key.p || !dec_done(&fields) || x.state < ITEM_FAILED || x.state > ITEM_DONE)
         return false;
     memcpy(&x.key, key.p, sizeof x.key);
@@ -84,12 +105,12 @@ bool dec_journal_file(struct dec *d, struct journal_file *ret)
 
 /* --- in memory -------------------------------------------------------------------------------- */
 
-static guint hash_key(const void *key)
+guint item_key_hash(const void *key)
 {
     return crc32c(0, key, sizeof(struct item_key));
 }
 
-static gboolean equal_keys(const void *a, const void *b)
+gboolean item_key_equal(const void *a, const void *b)
 {
     return memcmp(a, b, sizeof(struct item_key)) == 0;
 }
@@ -104,7 +125,7 @@ struct journal *journal_create(void)
     struct journal *j = g_new(struct journal, 1);
     j->entries = g_ptr_array_new_with_free_func(g_free);
     j->by_id = g_hash_table_new(g_int64_hash, g_int64_equal);
-    j->by_key = g_hash_table_new_full(hash_key, equal_keys, NULL, free_queue);
+    j->by_key = g_hash_table_new_full(item_key_hash, item_key_equal, NULL, free_queue);
     return j;
 }
 
@@ -122,7 +143,7 @@ void journal_add(struct journal *j, const struct journal_entry *x)
 {
     struct journal_entry *own = g_hash_table_lookup(j->by_id, &x->id);
     if (own) {
-        if (equal_keys(&own->key, &x->key))
+        if (item_key_equal(&own->key, &x->key))
             *own = *x;
         return;
     }

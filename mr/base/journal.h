@@ -3,12 +3,14 @@
  * journal.h - what has become of the items of `each`, so that a later attempt need not run them again. Pure.
  *
  * A journal is a sequence of entries, each with a u32 length before it. An entry has the fields of
- * struct journal_entry in their order, little-endian, and text has a u32 length.
+ * struct journal_entry in their order, little-endian, and text has a u32 length. It ends before the digest if it has
+ * none; 0.7.0 cannot read the others.
  */
 #pragma once
 
 #include <glib.h>
 #include "cluster/base/codec.h"
+#include "mr/base/content_digest.h"
 
 #define JOURNAL_BYTES_MAX MIB(64) /* of one attempt; further items are not recorded */
 
@@ -21,6 +23,9 @@ struct item_key {
     uint8_t path[12], contents[12];
 };
 struct item_key item_key_of(struct bytes path, struct bytes contents);
+/* For a GHashTable. */
+guint item_key_hash(const void *key);
+gboolean item_key_equal(const void *a, const void *b);
 
 enum item_state { ITEM_FAILED = 1, ITEM_SKIPPED, ITEM_DONE };
 
@@ -38,6 +43,8 @@ struct journal_entry {
     uint64_t offset, printed;    /* where that is, after decompression, and its length */
     struct bytes counters;       /* lines for standard error */
     struct bytes files;          /* a sequence of struct journal_file */
+    bool has_digest;
+    struct content_digest digest; /* of the input, with `each: file` under the new rules */
 };
 
 /* A file of $MR_OUT. raftfs-task knows only its name. */

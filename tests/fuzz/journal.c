@@ -67,7 +67,8 @@ void fuzz_seeds(void)
                                         .id = state / 2,
                                         .state = state,
                                         .reason = bytes_str("exit status 1"),
-                                        .files = enc_view(&files)};
+                                        .files = enc_view(&files),
+                                        .has_digest = state == ITEM_DONE};
         enc_journal_entry(&e, &x);
     }
     fuzz_seed(enc_view(&e));

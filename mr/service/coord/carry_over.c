@@ -1,16 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mr/service/coord/carry_over.h"
 
+#include "mr/service/coord/copies.h"
+
 #define DELETES_PER_TXN 1000
 
-static struct bytes key_of(struct coord *c, const struct coord_job *j, uint32_t try, uint32_t n)
+static struct bytes key_of(const struct batch_run *r, uint32_t try, uint32_t n)
 {
-    return key_carried(&c->arena, c->state.shards, j->name, j->rec.epoch, try, n);
-}
-
-static struct batch_run run_of_job(struct coord *c, const struct coord_job *j)
-{
-    return (struct batch_run){&c->state, &c->arena, j->name, j->rec.epoch};
+    return key_carried(r->arena, r->state->shards, r->name, r->epoch, try, n);
 }
 
 /* --- loading ---------------------------------------------------------------------------------- */
@@ -21,49 +18,194 @@ struct copy {
     struct dec items; /* If the try was interrupted, they break off; it has changed no task then. */
 };
 
-static int load_copy(struct coord *c, const struct coord_job *j, uint32_t try, struct copy *ret)
+static int load_copy(const struct batch_run *r, uint32_t try, struct copy *ret)
 {
     struct arena a CLEANUP(arena_finish) = {0};
     struct enc joined CLEANUP(enc_finish) = {0};
     struct state_pair *rows;
     size_t n;
-    int rc = state_scan(&c->state, &a, key_of(c, j, try, 0), key_of(c, j, try + 1, 0), &rows, &n);
+    int rc = state_scan(r->state, &a, key_of(r, try, 0), key_of(r, try + 1, 0), &rows, &n);
     if (rc < 0)
         return rc;
     for (size_t i = 0; i < n; i++)
         enc_raw(&joined, rows[i].value.p, rows[i].value.n);
-    ret->items = dec_of(arena_copy(&c->arena, enc_view(&joined)));
+    ret->items = dec_of(arena_copy(r->arena, enc_view(&joined)));
     ret->started_ns = dec_u64(&ret->items);
     ret->inodes = dec_bytes(&ret->items);
     return 0;
 }
 
-static int load_earlier_tries(struct carry_over *x)
+static int load_earlier_tries(struct carry_over *x, uint64_t started_ns)
 {
     for (;; x->try++) {
         struct copy copy;
-        int rc = load_copy(x->c, x->j, x->try, &copy);
-        if (rc < 0 || copy.started_ns != x->j->rec.started_ns)
+        int rc = load_copy(&x->run, x->try, &copy);
+        if (rc < 0 || copy.started_ns != started_ns)
             return rc;
         struct split_record *input;
         struct journal_entry entry;
         uint32_t n;
-        while (dec_splits(dec_bytes(&copy.items), &x->c->arena, &input, &n) == 0 && n == 1 &&
-               dec_journal_entry(&copy.items, &entry))
-            g_array_append_vals(x->items, &(struct finished_file){*input, entry}, 1);
-        x->stored = x->items->len;
+        while (dec_splits(dec_bytes(&copy.items), x->run.arena, &input, &n) == 0 && n == 1 &&
+               dec_journal_entry(&copy.items, &entry)) {
+            if (entry.state == ITEM_DONE)
+                g_array_append_vals(x->items, &(struct finished_file){*input, entry}, 1);
+            else
+                g_array_append_vals(x->unfinished, &(struct unfinished_file){*input}, 1);
+        }
+        x->stored_finished = x->items->len;
+        x->stored_unfinished = x->unfinished->len;
     }
 }
 
 int carry_over_load_inodes(struct coord *c, const struct coord_job *j, struct bytes *ret)
 {
+    const struct batch_run run = carry_over_run(c, j);
     struct bytes last = BYTES_NONE;
     struct copy copy;
     int rc;
-    for (uint32_t try = 0; (rc = load_copy(c, j, try, &copy)) == 0 && copy.started_ns; try++)
+    for (uint32_t try = 0; (rc = load_copy(&run, try, &copy)) == 0 && copy.started_ns; try++)
         last = copy.inodes;
     if (rc == 0)
         *ret = last;
+    return rc;
+}
+
+/* Call carry_over_finish in any case. */
+static int load(struct carry_over *x, const struct batch_run *r, uint64_t started_ns,
+                const GArray *listing, struct errmsg *msg)
+{
+    *x = (struct carry_over){.files = g_array_new(FALSE, FALSE, sizeof(struct glob_file)),
+                             .deleted = g_array_new(FALSE, FALSE, sizeof(struct finished_file)),
+                             .items = g_array_new(FALSE, FALSE, sizeof(struct finished_file)),
+                             .run = *r,
+                             .unfinished = g_array_new(FALSE, FALSE, sizeof(struct unfinished_file)),
+                             .unpaired = g_ptr_array_new()};
+    successors_init(&x->stored_pairs);
+    successors_init(&x->pairs);
+    int rc = load_earlier_tries(x, started_ns);
+    if (rc == 0)
+        rc = successors_load(r, &x->stored_pairs);
+    if (rc < 0)
+        return rc == -ERR_CORRUPT ? errmsg_set(msg, -ERR_CONFIG, RESUME_INCOMPLETE) : rc;
+    const struct moved_items moved = {x->items, x->unfinished,
+                                      .only_finished = x->items->len && !x->stored_pairs.rows};
+    g_autoptr(GHashTable) watched = successors_paths(&x->stored_pairs);
+    return input_survey_init(&x->survey, r, listing, &moved, watched, msg);
+}
+
+/* --- what has become of the inputs that are gone ----------------------------------------------- */
+
+static int keep(struct carry_over *x, const struct finished_file *f, struct errmsg *msg)
+{
+    if (!f->entry.id)
+        return errmsg_set(msg, -ERR_CONFIG,
+                          "%.*s was deleted, and its results would be lost because the job has no "
+                          "list of them (restore the file, or give the rest to another job)",
+                          (int)f->input.path.n, (const char *)f->input.path.p);
+    g_array_append_vals(x->deleted, f, 1);
+    return 0;
+}
+
+/* The old rules. */
+static int judge_by_names(struct carry_over *x, struct errmsg *msg)
+{
+    int rc = 0;
+    for (guint i = 0; i < x->survey.gone->len && rc == 0; i++) {
+        const struct finished_file *f = x->survey.gone->pdata[i];
+        if (!input_survey_find(&x->survey, &f->input) &&
+            !input_survey_has_new_stem(&x->survey, f->input.path))
+            rc = keep(x, f, msg);
+    }
+    return rc;
+}
+
+static bool has_succeeded(const struct carry_over *x, const struct split_record *input)
+{
+    const struct finished_file *f = input_survey_finished(&x->survey, input->path);
+    return f && split_same_version(&f->input, input);
+}
+
+/* The file itself under another name, or else the copy that an earlier plan has found; or NULL. */
+static const struct listed_file *find_listed(const struct carry_over *x,
+                                             const struct split_record *old,
+                                             const struct split_record *copy)
+{
+    const struct listed_file *f = input_survey_find(&x->survey, old);
+    if (f || !copy)
+        return f;
+    f = input_survey_find(&x->survey, copy);
+    return f && split_same_version(&f->input, copy) ? f : NULL;
+}
+
+/* A pair whose successor has succeeded stays stored, since this plan may be interrupted before it has dropped the old
+ * name. */
+static int pair_without_reading(struct carry_over *x, struct errmsg *msg)
+{
+    int rc = 0;
+    for (guint i = 0; i < x->survey.gone->len && rc == 0; i++) {
+        struct finished_file *f = x->survey.gone->pdata[i];
+        const struct split_record *successor;
+        if (successors_get(&x->stored_pairs, &f->input, &successor) &&
+            has_succeeded(x, successor)) {
+            successors_set(&x->pairs, x->run.arena, &f->input, successor);
+            continue;
+        }
+        const struct listed_file *listed = find_listed(x, &f->input, successor);
+        if (listed && !f->entry.id)
+            continue;
+        if (listed)
+            successors_set(&x->pairs, x->run.arena, &f->input, &listed->input);
+        else
+            g_ptr_array_add(x->unpaired, f);
+        rc = keep(x, f, msg);
+    }
+    return rc;
+}
+
+static int judge_by_contents(struct carry_over *x, const struct successors *copies,
+                             struct errmsg *msg)
+{
+    const int rc = pair_without_reading(x, msg);
+    for (guint i = 0; i < x->unpaired->len && rc == 0; i++) {
+        const struct finished_file *f = x->unpaired->pdata[i];
+        const struct split_record *copy;
+        if (!successors_get(copies, &f->input, &copy))
+            return -ERR_BUSY;
+        successors_set(&x->pairs, x->run.arena, &f->input, copy);
+    }
+    return rc;
+}
+
+static int compare_contents(const struct carry_over *x, const struct digest_reader *reader,
+                            struct successors *to, struct errmsg *msg)
+{
+    const struct input_survey *s = &x->survey;
+    g_autoptr(GHashTable) paired = successors_paths(&x->pairs);
+    g_autoptr(GPtrArray) fresh = g_ptr_array_new();
+    for (struct listed_file *f = s->listed; f < s->listed + s->n_listed; f++)
+        if (!f->known_version && !g_hash_table_contains(paired, &f->input.path))
+            g_ptr_array_add(fresh, f);
+    const struct listed_file **copies =
+        (const struct listed_file **)arena_array(x->run.arena, x->unpaired->len, sizeof(void *));
+    const int rc = copies_find(reader, s, x->unpaired, fresh, copies, msg);
+    for (guint i = 0; i < x->unpaired->len && rc == 0; i++) {
+        const struct finished_file *f = x->unpaired->pdata[i];
+        successors_set(to, x->run.arena, &f->input, copies[i] ? &copies[i]->input : NULL);
+    }
+    return rc;
+}
+
+int carry_over_find_copies(const struct batch_run *r, uint64_t started_ns,
+                           const struct digest_reader *reader, const GArray *listing,
+                           struct successors *to, struct errmsg *msg)
+{
+    struct carry_over x;
+    int rc = load(&x, r, started_ns, listing, msg);
+    if (rc == 0)
+        rc = pair_without_reading(&x, msg);
+    if (rc == 0 && x.unpaired->len)
+        rc = compare_contents(&x, reader, to, msg);
+    carry_over_finish(&x);
     return rc;
 }
 
@@ -157,17 +299,15 @@ static int check_empty_listing(const struct carry_over *x, struct errmsg *msg)
 }
 
 int carry_over_init(struct carry_over *x, struct coord *c, const struct coord_job *j,
-                    const GArray *listing, struct errmsg *msg)
+                    const GArray *listing, const struct successors *copies, struct errmsg *msg)
 {
-    const struct batch_run run = run_of_job(c, j);
-    *x = (struct carry_over){.files = g_array_new(FALSE, FALSE, sizeof(struct glob_file)),
-                             .deleted = g_array_new(FALSE, FALSE, sizeof(struct finished_file)),
-                             .items = g_array_new(FALSE, FALSE, sizeof(struct finished_file)),
-                             .c = c,
-                             .j = j};
-    int rc = load_earlier_tries(x);
+    const struct batch_run run = carry_over_run(c, j);
+    int rc = load(x, &run, j->rec.started_ns, listing, msg);
+    x->c = c;
+    x->j = j;
+    x->dropped = x->survey.dropped;
     if (rc == 0)
-        rc = finished_files_deleted(&run, listing, x->items, x->deleted, &x->dropped, msg);
+        rc = j->spec->old_rules ? judge_by_names(x, msg) : judge_by_contents(x, copies, msg);
     if (rc < 0)
         return rc;
     merge_listing(x, listing);
@@ -181,14 +321,18 @@ void carry_over_finish(struct carry_over *x)
     g_array_unref(x->files);
     g_array_unref(x->deleted);
     g_array_unref(x->items);
+    g_array_unref(x->unfinished);
+    g_ptr_array_unref(x->unpaired);
+    successors_finish(&x->stored_pairs);
+    successors_finish(&x->pairs);
+    input_survey_finish(&x->survey);
 }
 
 /* --- storing ---------------------------------------------------------------------------------- */
 
 int carry_over_add(struct carry_over *x, const struct task_record *t, struct bytes splits)
 {
-    const struct batch_run run = run_of_job(x->c, x->j);
-    return finished_files_of_task(&run, t, splits, x->items);
+    return finished_files_of_task(&x->run, t, splits, x->items, x->unfinished);
 }
 
 static int commit(const struct carry_over *x, struct txn *t)
@@ -202,12 +346,28 @@ static int delete_outdated(const struct carry_over *x)
 {
     for (;;) {
         struct txn t CLEANUP(txn_finish) = {0};
-        txn_delete_range(&t, key_of(x->c, x->j, x->try, 0), key_of(x->c, x->j, UINT32_MAX, 0),
+        txn_delete_range(&t, key_of(&x->run, x->try, 0), key_of(&x->run, SUCCESSORS_TRY, 0),
                          DELETES_PER_TXN);
         int rc = commit(x, &t);
         if (rc < 0 || !t.reply.n_deleted || t.reply.deleted[0].value < DELETES_PER_TXN)
             return rc;
     }
+}
+
+static void enc_item(struct enc *e, const struct split_record *input,
+                     const struct journal_entry *entry)
+{
+    struct enc field CLEANUP(enc_finish) = {0};
+    enc_splits(&field, input, 1);
+    enc_bytes(e, enc_view(&field));
+    enc_journal_entry(e, entry);
+}
+
+static void enc_unfinished(struct enc *e, const struct carry_over *x)
+{
+    for (guint i = x->stored_unfinished; i < x->unfinished->len; i++)
+        enc_item(e, &g_array_index(x->unfinished, struct unfinished_file, i).input,
+                 &(struct journal_entry){.state = ITEM_FAILED});
 }
 
 static void enc_copy(struct enc *e, const struct carry_over *x)
@@ -223,23 +383,25 @@ static void enc_copy(struct enc *e, const struct carry_over *x)
     enc_bytes(e, enc_view(&field));
     for (guint i = 0; i < x->items->len; i++) {
         struct finished_file *f = &g_array_index(x->items, struct finished_file, i);
-        if (!f->entry.id || !g_hash_table_add(ids, &f->entry.id) || i < x->stored)
-            continue;
-        enc_reset(&field);
-        enc_splits(&field, &f->input, 1);
-        enc_bytes(e, enc_view(&field));
-        enc_journal_entry(e, &f->entry);
+        if (f->entry.id && g_hash_table_add(ids, &f->entry.id) && i >= x->stored_finished)
+            enc_item(e, &f->input, &f->entry);
     }
 }
 
 int carry_over_store(struct carry_over *x)
 {
     struct enc copy CLEANUP(enc_finish) = {0};
+    int rc = 0;
     enc_copy(&copy, x);
-    int rc = delete_outdated(x);
+    if (!x->j->spec->old_rules) {
+        enc_unfinished(&copy, x);
+        rc = successors_store(x->c, x->j, &x->stored_pairs, &x->pairs);
+    }
+    if (rc == 0)
+        rc = delete_outdated(x);
     for (size_t at = 0; at < copy.n && rc == 0; at += JOURNAL_ROW_BYTES) {
         struct txn t CLEANUP(txn_finish) = {0};
-        txn_put(&t, key_of(x->c, x->j, x->try, (uint32_t)(at / JOURNAL_ROW_BYTES)),
+        txn_put(&t, key_of(&x->run, x->try, (uint32_t)(at / JOURNAL_ROW_BYTES)),
                 bytes_of(copy.p + at, MIN(copy.n - at, JOURNAL_ROW_BYTES)));
         rc = commit(x, &t);
     }

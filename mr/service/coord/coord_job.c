@@ -9,6 +9,7 @@
 #include "mr/service/coord/speculate.h"
 #include "mr/service/coord/incremental.h"
 #include "mr/service/coord/job_snapshot.h"
+#include "mr/service/coord/successors.h"
 #include "mr/service/coord/superseded_files.h"
 #include "mr/service/header_row.h"
 #include "mr/service/coord/adopt_rules.h"
@@ -240,6 +241,8 @@ static int job_run_tasks(struct coord *c, struct coord_job *j, bool *ret_again)
     if (doubt)
         return incremental_fail_doubt(c, j, doubt);
     int rc = is_done(j) && incremental_replaces(j) ? incremental_reuse_reduces(c, j) : 0;
+    if (rc == 0 && is_done(j))
+        rc = successors_take_over(c, j);
     if (rc == 0 && is_done(j))
         rc = superseded_files_drop(c, j);
     if (rc == 0 && is_done(j) && spec_is_last_stage(j->spec) &&

@@ -327,7 +327,7 @@ int coord_plan(struct coord *c, struct coord_job *j)
     if (rc == 0)
         rc = compressed_split_check(j->spec, found->files, &msg);
     if (rc == 0 && carry_over_applies(j)) {
-        rc = carry_over_init(&carry, c, j, found->files, &msg);
+        rc = carry_over_init(&carry, c, j, found->files, found->copies, &msg);
         with_deleted = *found;
         with_deleted.files = carry.files;
         with_deleted.skipped[GLOB_DELETED] = carry.deleted->len;

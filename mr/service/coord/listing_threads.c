@@ -9,6 +9,7 @@
 #include "mr/job_acl.h"
 #include "mr/resume.h"
 #include "mr/service/coord/carry_over.h"
+#include "mr/service/coord/copies.h"
 #include "mr/service/coord/incremental.h"
 #include "mr/service/coord/job_snapshot.h"
 #include "mr/service/compressed_split.h"
@@ -42,6 +43,9 @@ struct search {
     bool update;                  /* of an incremental job */
     struct bytes before_snapshot; /* the spec's text, if a search in a snapshot may follow */
     bool incomplete;              /* it may have missed inputs */
+    uint64_t compares_since;      /* started_ns of a job whose resume compares contents; or 0 */
+    const char *program;          /* raftfs-task */
+    struct successors copies;
     struct source base;
     GPtrArray *other_paths; /* input_privacy_paths; NULL: the input cannot make the job private */
     struct input_privacy privacy;
@@ -100,6 +104,19 @@ static int find_files(struct search *x)
     return rc < 0 ? rc
                   : stage_input(&st, x->door->volume, bytes_str(x->name), x->epoch, &x->arena,
                                 r->files, &r->msg);
+}
+
+static int find_copies(struct search *x)
+{
+    struct state st;
+    const int rc = state_init(&st, x->door->client, &x->cancel);
+    st.patience_ms = x->patience_ms;
+    const struct batch_run run = {&st, &x->arena, bytes_str(x->name), x->epoch};
+    const struct digest_reader reader = {x->base.v, &x->who, x->program,
+                                         clock_mono_ms() + COPIES_HOURS_MAX * UINT64_C(3600000)};
+    return rc < 0 ? rc
+                  : carry_over_find_copies(&run, x->compares_since, &reader, x->result.files,
+                                           &x->copies, &x->result.msg);
 }
 
 /* Those of all stages. Looking at them is all that matters. */
@@ -174,6 +191,8 @@ static void *search_main(void *arg)
     if (x->before_snapshot.n)
         recall_missed(x);
     keep_private(x);
+    if (x->result.rc == 0 && x->compares_since && !x->before_snapshot.n)
+        x->result.rc = find_copies(x);
     struct volume *of_input = stage_of(x->epoch) ? x->door->volume : x->base.v;
     if (x->result.rc == 0 && x->by_lines)
         line_index_build(of_input, &x->who, x->mark, x->result.files, &x->arena);
@@ -203,6 +222,7 @@ static void search_free(struct search *x)
     if (x->other_paths)
         g_ptr_array_unref(x->other_paths);
     input_privacy_finish(&x->privacy);
+    successors_finish(&x->copies);
     glob_listing_finish(&x->listing);
     arena_finish(&x->arena);
     g_free(x->name);
@@ -247,6 +267,10 @@ static struct search *search_begin(struct coord *c, const struct coord_job *j,
     x->update = incremental_has_result(j);
     x->some_empty = incremental_replaces(j);
     x->all_empty = carry_over_applies(j);
+    x->compares_since = carry_over_applies(j) && !j->spec->old_rules ? j->rec.started_ns : 0;
+    x->program = c->s->o.task_path;
+    successors_init(&x->copies);
+    x->result.copies = &x->copies;
     x->binary = input_may_be_binary(j->spec);
     x->detect = input_is_detected(j->spec);
     x->result.files = g_array_new(FALSE, FALSE, sizeof(struct glob_file));

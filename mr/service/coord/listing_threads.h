@@ -22,6 +22,7 @@ struct search_result {
     struct errmsg msg;
     GArray *files;             /* of struct glob_file */
     struct split_record *side; /* side_inputs.h */
+    const struct successors *copies; /* in a resume, as of carry_over_find_copies */
     uint64_t skipped[GLOB_SKIPS];
     struct volume *volume;         /* the base volume of the files (mr/source.h) */
     bool in_snapshot;              /* it is of search_in_snapshot */

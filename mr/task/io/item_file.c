@@ -35,7 +35,7 @@ int item_file_fetch(struct item_file *f, struct input *in)
     int rc;
     while ((rc = input_next(in, &b)) > 0) {
         f->size += b.n;
-        f->crc = crc32c(f->crc, b.p, b.n);
+        content_digest_add(&f->digest, b);
         if (f->size <= in->t->spec->disk && fd_write_all(to, b) < 0)
             return copy_error(f, in->t);
     }
@@ -64,18 +64,18 @@ int item_file_place(struct item_file *f, struct task *t, const char *path)
     return 0;
 }
 
-static int add_to_crc(void *sum, struct bytes b)
+static int add_to_digest(void *digest, struct bytes b)
 {
-    uint32_t *crc = sum;
-    *crc = crc32c(*crc, b.p, b.n);
+    content_digest_add(digest, b);
     return 0;
 }
 
 bool item_file_is_intact(const struct item_file *f)
 {
     struct errmsg ignored;
-    uint32_t crc = 0;
-    return spool_replay_file(f->fd, f->size, add_to_crc, &crc, &ignored) == 0 && crc == f->crc;
+    struct content_digest now = {0};
+    return spool_replay_file(f->fd, f->size, add_to_digest, &now, &ignored) == 0 &&
+           content_digest_equal(&now, &f->digest);
 }
 
 void item_file_finish(struct item_file *f)

@@ -7,13 +7,15 @@
  */
 #pragma once
 
+#include "mr/base/content_digest.h"
 #include "mr/task/io/input.h"
 
 struct item_file {
     char *path; /* in the filesystem; NULL: there is no file */
     int fd;
     uint64_t size, mtime_ns;
-    uint32_t mode, crc;
+    uint32_t mode;
+    struct content_digest digest;
     bool placed; /* a command has had it */
 };
 

@@ -295,6 +295,10 @@ static int keep(struct items *x, const struct item *item, struct journal_entry e
     int rc = saved ? item_journal_replay(&x->journal, &entry, &x->output) : run_dir_keep(&x->dir);
     if (!saved)
         entry.files = enc_view(&x->dir.kept);
+    if (!saved && item->file && !x->t->spec->incremental && !x->t->spec->old_rules) {
+        entry.has_digest = true;
+        entry.digest = item->file->digest;
+    }
     report_success(x, entry.files.n > 0);
     if (rc == 0)
         rc = item_output_keep(&x->output, x->sink.take, x->sink.ctx);
