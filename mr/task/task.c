@@ -9,6 +9,7 @@
 #include <unistd.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/fd.h"
+#include "mr/task/process/pipe_guard.h"
 
 #define PROGRESS_MS 200
 
@@ -161,7 +162,7 @@ static const char *exit_hint(const char *command, int code)
 
 int task_judge(struct task *t, const char *command, const char *input, int status)
 {
-    if (t->sample || (WIFEXITED(status) && spec_exit_ok(t->spec, WEXITSTATUS(status))))
+    if (t->sample || pipe_guard_succeeded(t->spec, status))
         return 0; /* a sample may break off anywhere */
     tell_missing(command);
     const char *at = input ? " at " : "", *file = input ? input : "";
@@ -173,8 +174,9 @@ int task_judge(struct task *t, const char *command, const char *input, int statu
     }
     t->exit_code = WEXITSTATUS(status);
     t->fatal = t->exit_code == 126 || t->exit_code == 127;
-    return errmsg_set(&t->msg, -ERR_FAILED, "exit status %d%s%s%s", t->exit_code,
-                      exit_hint(command, t->exit_code), at, file);
+    g_autofree char *part = pipe_guard_explain(t->spec, command, status);
+    return errmsg_set(&t->msg, -ERR_FAILED, "exit status %d%s%s%s%s", t->exit_code, part,
+                      exit_hint(*part ? "" : command, t->exit_code), at, file);
 }
 
 char **task_env(const struct task *t, char *const *more)

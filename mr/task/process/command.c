@@ -38,6 +38,8 @@ struct running {
     bool too_large; /* a file has exceeded `disk` */
     time_t began;
     struct overrun_tracer tracer;
+    struct pipe_guard guard;
+    int records[2]; /* the pipe for the guard; -1: none */
     uint8_t *buf;
 };
 
@@ -60,8 +62,21 @@ void command_limit(const struct command_limits *l)
     set_limit(RLIMIT_FSIZE, overrun_file_limit(l));
 }
 
+/* Closes all descriptors from `first` on, but gives the guard its own. */
+static void close_others(const struct running *r, int first)
+{
+    if (r->guard.script) {
+        dup2(r->records[1], r->guard.fd);
+        (void)fcntl(r->guard.fd, F_SETFD, 0); /* in case that they are the same */
+        for (; first < r->guard.fd; first++)
+            close(first);
+        first++;
+    }
+    syscall(SYS_close_range, first, ~0u, 0u);
+}
+
 /* Runs in the child after vfork: it has our memory, and changes nothing there. */
-static NORETURN void become_command(const char *text, char **env, const struct plain_command *plain,
+static NORETURN void become_command(const struct running *r, const char *text, char **env, const struct plain_command *plain,
                                     const struct command_limits *l, const struct command_io *io, const int fds[3], int gate)
 {
     setpgid(0, 0);
@@ -75,7 +90,7 @@ static NORETURN void become_command(const char *text, char **env, const struct p
             dup2(fds[i], i);
     if (gate >= 0)
         dup2(gate, GATE_FD);
-    syscall(SYS_close_range, GATE_FD + (gate >= 0), ~0u, 0u);
+    close_others(r, GATE_FD + (gate >= 0));
     command_limit(l);
     if (io->dir && chdir(io->dir) < 0)
         _exit(126);
@@ -99,7 +114,9 @@ static int command_start(struct running *r, const char *text, char **env,
         r->traced ? g_strconcat(GATE, plain.path ? "exec " : "", text, NULL) : NULL;
     if (pipe2(in, O_CLOEXEC) < 0 || (own_out && pipe2(out, O_CLOEXEC) < 0) ||
         (io->take_errors && pipe2(err, O_CLOEXEC) < 0) ||
-        (r->traced && pipe2(gate, O_CLOEXEC) < 0))
+        (r->traced && pipe2(gate, O_CLOEXEC) < 0) ||
+        /* If it is ever full, it has a failure already. */
+        (r->guard.script && pipe2(r->records, O_CLOEXEC | O_NONBLOCK) < 0))
         goto fail;
     (void)fcntl(in[1], F_SETPIPE_SZ, PIPE_BYTES);
     (void)fcntl(in[1], F_SETFL, O_NONBLOCK);
@@ -117,7 +134,7 @@ static int command_start(struct running *r, const char *text, char **env,
         goto fail;
     if (pid == 0)
         /* NOLINTNEXTLINE(clang-analyzer-unix.Vfork): Linux allows calls that change nothing of ours */
-        become_command(gated ? gated : text, env, &plain, l, io, fds, gate[0]);
+        become_command(r, gated ? gated : text, env, &plain, l, io, fds, gate[0]);
     r->tracer = (struct overrun_tracer){l, pid, gate[1]};
     int no = r->traced ? overrun_tracer_start(&r->tracer) : 0;
     if (no) {
@@ -264,6 +281,24 @@ static int command_pump(struct running *r, const struct command_io *io,
     return rc;
 }
 
+static void close_guard(struct running *r)
+{
+    close_fd(&r->records[0]);
+    close_fd(&r->records[1]);
+    pipe_guard_finish(&r->guard);
+}
+
+/* What the guard has written so far; g_free. */
+static char *read_records(const struct running *r)
+{
+    int n = 0;
+    if (!r->guard.script || ioctl(r->records[0], FIONREAD, &n) < 0)
+        return NULL;
+    char *records = g_malloc0((size_t)n + 1);
+    (void)!read(r->records[0], records, (size_t)n);
+    return records;
+}
+
 int command_run(const char *text, char **env, const struct command_limits *limits,
                 const struct command_io *io, int *ret_status, struct errmsg *msg)
 {
@@ -277,13 +312,18 @@ int command_run_from(int in, const char *text, char **env, const struct command_
         .pid = -1, .in = -1, .out = -1, .err = -1, .pid_fd = -1, .in_file = in, .input_ended = in >= 0};
     r.began = time(NULL);
     r.traced = overrun_needs_tracer(limits);
-    int rc = command_start(&r, text, env, limits, io, msg);
-    if (rc < 0)
+    r.records[0] = r.records[1] = -1;
+    pipe_guard_init(&r.guard, limits->guarded, text);
+    int rc = command_start(&r, r.guard.script ? r.guard.script : text, env, limits, io, msg);
+    if (rc < 0) {
+        close_guard(&r);
         return rc;
+    }
     r.buf = io->take ? g_malloc(READ_BYTES) : NULL;
     rc = io->on_start ? io->on_start(io->ctx) : 0;
     if (rc == 0)
         rc = command_pump(&r, io, limits);
+    g_autofree char *records = read_records(&r); /* What we kill in the background has not failed. */
     /* The command's first process has ended, or is not wanted any more. That goes for its other
      * processes, too. */
     kill(-r.pid, SIGKILL);
@@ -296,9 +336,12 @@ int command_run_from(int in, const char *text, char **env, const struct command_
     close_fd(&r.err);
     close_fd(&r.pid_fd);
     g_free(r.buf);
+    if (records)
+        status = pipe_guard_judge(&r.guard, records, status);
+    close_guard(&r);
     if ((limits->disk && overrun_remove_files(limits, r.began)) || r.too_large)
         overrun = SIGXFSZ;
-    if (overrun && status != W_EXITCODE(128 + overrun, 0))
+    if (overrun && !(WIFEXITED(status) && WEXITSTATUS(status) == 128 + overrun))
         status = W_EXITCODE(0, overrun);
     if (rc == 0)
         *ret_status = status;

@@ -10,7 +10,7 @@
 
 #include "cluster/base/bytes.h"
 #include "cluster/base/err.h"
-#include "mr/spec/spec.h"
+#include "mr/task/process/pipe_guard.h"
 
 struct command_io {
     /* More input: 1 and bytes borrowed until the next call, 0 at the end, or an error. */
@@ -29,6 +29,7 @@ struct command_io {
 struct command_limits {
     uint64_t memory, cpu_s, disk; /* 0: none */
     bool default_disk;            /* the spec does not set it */
+    const struct spec *guarded;   /* for pipe_guard_init; borrowed */
 };
 
 static inline struct command_limits command_limits_of(const struct spec *s)
@@ -40,8 +41,8 @@ static inline struct command_limits command_limits_of(const struct spec *s)
 void command_limit(const struct command_limits *l);
 
 /* Runs it to its end. 0: it ended, *ret_status is wait(2)'s, or death by SIGXCPU or SIGXFSZ if any
- * of its processes exceeded a limit (overrun.h). Otherwise an error of io or of
- * starting it (msg), and the command is killed. env: NULL-terminated, replaces ours. */
+ * of its processes exceeded a limit (overrun.h), or that of a command before a pipe (pipe_guard.h).
+ * Otherwise an error of io or of starting it (msg), and the command is killed. env: NULL-terminated, replaces ours. */
 NODISCARD int command_run(const char *text, char **env, const struct command_limits *limits,
                           const struct command_io *io, int *ret_status, struct errmsg *msg);
 /* The same with the file `in` as its standard input; io->next is not used. */

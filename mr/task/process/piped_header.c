@@ -172,7 +172,7 @@ int piped_header_run(struct task *t, const struct spec_command *c, const char *h
     const struct command_io tapped = {pass_input, pass_output, &tap};
     int status;
     int rc = run(t, c->text, env, &tapped, &status);
-    if (rc == 0 && WIFEXITED(status) && spec_exit_ok(s, WEXITSTATUS(status)))
+    if (rc == 0 && pipe_guard_succeeded(s, status))
         rc = check_first_row(&tap, header);
     if (rc == 0)
         *ret_status = status;

@@ -209,7 +209,7 @@ static int run(struct skipping *s, uint64_t from, uint64_t to)
                               &s->t->msg);
     if (rc < 0)
         return rc;
-    return WIFEXITED(s->status) && spec_exit_ok(s->t->spec, WEXITSTATUS(s->status));
+    return pipe_guard_succeeded(s->t->spec, s->status);
 }
 
 /* --- looking for bad records ------------------------------------------------------------------ */
@@ -358,7 +358,7 @@ static int judge_file(struct skipping *s)
 {
     for (int i = 0; i < ALONE; i++) {
         int rc = run(s, 0, s->size);
-        if (rc != 0 || s->status == W_EXITCODE(126, 0) || s->status == W_EXITCODE(127, 0))
+        if (rc != 0 || WEXITSTATUS(s->status) == 126 || WEXITSTATUS(s->status) == 127)
             return MIN(rc, 0);
     }
     int rc = leave_out(s, 0, s->size);
@@ -391,7 +391,7 @@ static int run_whole(struct skipping *s)
 
 static int keep_files(struct skipping *s)
 {
-    bool succeeded = WIFEXITED(s->status) && spec_exit_ok(s->t->spec, WEXITSTATUS(s->status));
+    bool succeeded = pipe_guard_succeeded(s->t->spec, s->status);
     bool left_out = s->t->one_record && s->bad->len;
     if (!s->has_files || !succeeded || left_out)
         return 0;

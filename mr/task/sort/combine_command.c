@@ -67,9 +67,11 @@ static int judge(struct combining *c, int status)
     if (WIFSIGNALED(status))
         return errmsg_set(c->msg, -ERR_FAILED, "combine: the command was killed by signal %d",
                           WTERMSIG(status));
-    if (!spec_exit_ok(c->sort_key_builder->spec, WEXITSTATUS(status)))
-        return errmsg_set(c->msg, -ERR_FAILED, "combine: exit status %d", WEXITSTATUS(status));
-    return 0;
+    const struct spec *s = c->sort_key_builder->spec;
+    if (pipe_guard_succeeded(s, status))
+        return 0;
+    g_autofree char *part = pipe_guard_explain(s, s->combiner, status);
+    return errmsg_set(c->msg, -ERR_FAILED, "combine: exit status %d%s", WEXITSTATUS(status), part);
 }
 
 static int run(struct combining *c)
