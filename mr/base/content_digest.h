@@ -15,7 +15,8 @@
 /* {0} is that of no bytes. */
 struct content_digest {
     uint64_t size;
-    uint64_t head; /* of the first CONTENT_HEAD_BYTES, so that most other files need not be read to their end */
+    uint64_t
+        head; /* of the first CONTENT_HEAD_BYTES, so that most other files need not be read to their end */
     uint64_t ecma, jones;
 };
 
@@ -26,3 +27,15 @@ static inline bool content_digest_equal(const struct content_digest *a,
 {
     return memcmp(a, b, sizeof *a) == 0;
 }
+
+/* `raftfs-task digest` reads this on fd 0, and then a compressed file. Its answer on fd 1 may come before the end of the
+ * file. Without an answer the contents are unknown. Both are in the machine's byte order. */
+struct digest_request {
+    uint64_t compression; /* enum compression */
+    uint64_t size_max;    /* Decompression stops beyond this. */
+};
+
+struct digest_answer {
+    uint64_t valid; /* 0: it expands to more, is damaged, or has another format */
+    struct content_digest digest;
+};

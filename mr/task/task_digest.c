@@ -4,6 +4,7 @@
 #include <glib.h>
 #include <stdio.h>
 #include "cluster/base/fd.h"
+#include "mr/base/content_digest.h"
 #include "mr/task/io/decompress.h"
 #include "mr/task/taskio.h"
 

@@ -74,12 +74,13 @@ int carry_over_load_inodes(struct coord *c, const struct coord_job *j, struct by
 static int load(struct carry_over *x, const struct batch_run *r, uint64_t started_ns,
                 const GArray *listing, struct errmsg *msg)
 {
-    *x = (struct carry_over){.files = g_array_new(FALSE, FALSE, sizeof(struct glob_file)),
-                             .deleted = g_array_new(FALSE, FALSE, sizeof(struct finished_file)),
-                             .items = g_array_new(FALSE, FALSE, sizeof(struct finished_file)),
-                             .run = *r,
-                             .unfinished = g_array_new(FALSE, FALSE, sizeof(struct unfinished_file)),
-                             .unpaired = g_ptr_array_new()};
+    *x =
+        (struct carry_over){.files = g_array_new(FALSE, FALSE, sizeof(struct glob_file)),
+                            .deleted = g_array_new(FALSE, FALSE, sizeof(struct finished_file)),
+                            .items = g_array_new(FALSE, FALSE, sizeof(struct finished_file)),
+                            .run = *r,
+                            .unfinished = g_array_new(FALSE, FALSE, sizeof(struct unfinished_file)),
+                            .unpaired = g_ptr_array_new()};
     successors_init(&x->stored_pairs);
     successors_init(&x->pairs);
     int rc = load_earlier_tries(x, started_ns);

@@ -13,7 +13,6 @@
 #include "cluster/client/client.h"
 #include "mr/base/compression.h"
 #include "mr/location.h"
-#include "mr/task/task_digest.h"
 #include "mr/user_process.h"
 
 /* --- reading ---------------------------------------------------------------------------------- */
