@@ -40,7 +40,7 @@ foreach path : [
     'jobs/job_limit', 'jobs/messages', 'jobs/own_group', 'jobs/prune', 'jobs/submit',
     'service/drained', 'service/engine', 'service/headers', 'service/job', 'service/rights', 'service/service',
     'service/private_input',
-    'service/feed_files', 'service/left_out', 'service/stop', 'service/table_rows', 'service/whole_results',
+    'service/feed_files', 'service/saved_text', 'service/left_out', 'service/stop', 'service/table_rows', 'service/whole_results',
     'service/coord/after', 'service/coord/assign', 'service/coord/begin', 'service/coord/coord',
     'service/coord/destination', 'service/coord/incremental', 'service/coord/incremental_plan',
     'service/coord/quotas', 'service/coord/snapshots', 'service/coord/stages',

@@ -137,7 +137,8 @@ static char *grep(struct spec_command *c, const char *pattern, const char *text)
     c->builtin = BUILTIN_GREP;
     c->pattern = (char *)(uintptr_t)pattern;
     outbuf_init(&lines, memfd_create("grep", MFD_CLOEXEC), KIB(64));
-    T_OK(map_builtin_init(&m, c, &out, &msg));
+    const struct spec s = {.map = *c};
+    T_OK(map_builtin_init(&m, &s, &out, &msg));
     map_builtin_segment(&m, "/f");
     T_OK(map_builtin_feed(&m, (uint8_t *)copy, (size_t)(second - copy), &msg));
     T_OK(map_builtin_feed(&m, (uint8_t *)second, n - (size_t)(second - copy), &msg));
@@ -168,6 +169,41 @@ TEST(grep_gives_the_same_lines_whether_a_pattern_has_literals_or_not)
         g_free(want);
     }
     g_rand_free(r);
+}
+
+static void greps(bool fold, const char *pattern, const char *text, const char *want)
+{
+    g_autofree char *got = grep(&(struct spec_command){.fold = fold}, pattern, text);
+    assert_string_equal(got, want);
+}
+
+TEST(grep_matches_by_characters)
+{
+    greps(false, "^gr.n$", "grün\ngrn\ngruen\n", "grün\n");
+    greps(false, "grü?n", "grün\ngrn\ngrän\n", "grün\ngrn\n");
+    greps(false, "^[äö]", "über\nöl\n", "öl\n");
+    greps(false, "\\bber", "über\nberg\n", "berg\n");
+    greps(false, "a[^x]b", "0aüb\n", "0aüb\n");
+    greps(true, "grün", "GRÜN\ngrun\n", "GRÜN\n");
+}
+
+TEST(a_range_has_the_characters_between_its_ends)
+{
+    greps(false, "^[а-я]+$", "да\nДа\nno\n", "да\n");
+    greps(false, "^[^x-é]$", "a\nz\nä\né\nü\n", "a\nü\n");
+    greps(false, "^[]ä-]\\[ä-ü]$", "-[ä-ü]\nö[ä-ü]\n", "-[ä-ü]\n");
+}
+
+TEST(grep_matches_by_bytes_in_a_line_that_is_not_utf_8)
+{
+    greps(false, "^gr.n", "gr\xfcn\ngrün\ngrün \xfc\n", "gr\xfcn\ngrün\n");
+    greps(false, "gr\xfcn", "gr\xfcn\ngrün\n", "gr\xfcn\n");
+}
+
+TEST(a_line_may_end_with_cr_lf_for_grep)
+{
+    greps(false, "a$", "a\r\nab\r\na\n", "a\r\na\n");
+    greps(false, "[[:cntrl:]]$", "a\r\na\n", "a\r\n");
 }
 
 T_MAIN()

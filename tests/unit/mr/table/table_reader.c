@@ -118,6 +118,39 @@ TEST(marks_line_ends_and_blank_lines_do_not_change_the_rows)
     gives(CITIES, "amount,city\n1,Rome\n2.5,Z\xc3\xbcrich\n", CLEAN);
 }
 
+TEST(empty_rows_are_left_out_only_as_a_spreadsheet_adds_them)
+{
+    gives(CITIES, "city,amount\r\na,1\r\n,\r\n\r\n,\r\n", "a|1;");
+    gives(CITIES, "city,amount\r\na,1\r\n,\r\n,", "a|1;");
+    gives(CITIES, "city,amount\r\n,\r\na,1", "|;a|1;");
+    fails(CITIES, "city,amount\na,1\n,\n,", "a|1;|;|;", "/t ends with a row of empty fields");
+    gives(CITIES, "city,amount\r\n,\r\n\"\",\r\n", "|;|;");
+    gives(CSV "map: cat\n", "a,b\r\n\"\r\n,\r\n\",1\r\n,\r\n", "\"\r\n,\r\n\",1\n");
+}
+
+TEST(a_long_run_of_empty_rows_keeps_the_places_of_what_follows)
+{
+    g_autoptr(GString) file = g_string_new("city,amount\r\n");
+    for (unsigned i = 0; i < 200000; i++)
+        g_string_append(file, i % 1000 ? ",\r\n" : "\r\n");
+    gives(CITIES, file->str, "");
+    g_string_append(file, "refused,1\r\n");
+    fails(CITIES, file->str, "/t:200002:", "refuses");
+    g_autofree char *got = read_from(CITIES "skip-bad: 1\n", bytes_str(file->str), 0);
+    assert_string_equal(got + strlen("|;") * 199800, "<bad at 599813>");
+}
+
+TEST(a_first_line_may_name_the_separator)
+{
+    gives(CITIES, "\xef\xbb\xbfsep=,\r\ncity,amount\r\na,1\r\n", "a|1;");
+    gives(CITIES, "\"sep=,\"\ncity, amount\na, \"1\"\n", "a|1;");
+    gives("format: tsv\nmap: @select 2\n", "sep=\t\na\t1\n", "1;");
+    gives(CITIES, "sep=,\n", "");
+    gives("format: csv\nheader: 2\nmap: @select a\n", "sep=;\na,b\n1,2\n", "1;");
+    gives("encoding: bytes\nmap: cat\n", "sep=;\n", "sep=;\n");
+    fails(CITIES, "sep=;\ncity;amount\n", "/t:1:", "write sep: ;");
+}
+
 TEST(utf_16_is_recognized_and_other_encodings_must_be_named)
 {
     const char *file = "\xef\xbb\xbf"

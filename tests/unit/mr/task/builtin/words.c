@@ -11,16 +11,22 @@ static bool is_letter(uint8_t c)
     return (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z');
 }
 
-/* The edges of all words: from each letter after none to the next byte that is none. */
+/* The edges of all words, as PCRE finds them. It needs a blank in place of bytes that are no UTF-8. */
 static GArray *edges_of(const uint8_t *text, size_t n)
 {
+    static GRegex *word;
     GArray *a = g_array_new(FALSE, FALSE, sizeof(uint32_t));
-    bool inside = false;
-    for (uint32_t i = 0; i <= n; i++) {
-        bool letter = i < n && is_letter(text[i]);
-        if (letter != inside)
-            g_array_append_val(a, i);
-        inside = letter;
+    g_autofree char *valid = memcpy(g_malloc0(n + 1), text, n);
+    g_autoptr(GMatchInfo) match = NULL;
+    for (const char *at = valid; !g_utf8_validate_len(at, (size_t)(valid + n - at), &at);)
+        valid[at - valid] = ' ';
+    if (!word)
+        word = g_regex_new("\\p{L}[\\p{L}\\p{M}]*", 0, 0, NULL);
+    for (g_regex_match(word, valid, 0, &match); g_match_info_matches(match);
+         g_match_info_next(match, NULL)) {
+        int edges[2];
+        g_match_info_fetch_pos(match, 0, &edges[0], &edges[1]);
+        g_array_append_vals(a, edges, 2);
     }
     return a;
 }
@@ -30,7 +36,7 @@ static void expect_words(const uint8_t *text, size_t n, bool vectors)
     GArray *want = edges_of(text, n);
     struct words w;
     guint at = 0;
-    words_init(&w, text, n);
+    words_init(&w, text, n, false);
     w.vectors = w.vectors && vectors;
     for (size_t k; (k = words_next(&w)); at += (guint)k * 2) {
         assert_true(k <= WORDS_BATCH && at + k * 2 <= want->len);
@@ -43,13 +49,22 @@ static void expect_words(const uint8_t *text, size_t n, bool vectors)
 /* Runs of letters and of other bytes, few and many, short and long. */
 static size_t random_text(struct rng *r, uint8_t *text, size_t max)
 {
+    /* Letters, marks and other characters of each length; then bytes that are none. */
+    static const char *const others[] = {"\u00fc",       "\u4e2d",   "\U00010400", "\u0308",
+                                         "\u093f",       "\u00d7",   "\u2019",     "\U0001f600",
+                                         "\xfc",         "\x80",     "\xc1\x81",   "\xe0\x83\xbc",
+                                         "\xed\xa0\x80", "\xe4\xb8 "};
+    const size_t rarity = 1 + rng_below(r, rng_below(r, 2) ? 4 : 1000);
     size_t n = rng_below(r, max), run = rng_below(r, 3) ? 12 : 1 + rng_below(r, max);
     for (size_t i = 0, letters = 0; i < n; letters = !letters)
         for (size_t k = 1 + rng_below(r, run); k && i < n; k--) {
-            uint8_t c = (uint8_t)rng_below(r, 256);
+            uint8_t c = (uint8_t)rng_below(r, 128);
             while (is_letter(c) != (letters != 0))
-                c = (uint8_t)rng_below(r, 256);
+                c = (uint8_t)rng_below(r, 128);
             text[i++] = c;
+            if (rng_below(r, rarity) == 0)
+                for (const char *p = others[rng_below(r, ARRAY_LEN(others))]; *p && i < n; p++)
+                    text[i++] = (uint8_t)*p;
         }
     return n;
 }
@@ -57,7 +72,7 @@ static size_t random_text(struct rng *r, uint8_t *text, size_t max)
 TEST(words_are_found_with_and_without_vectors)
 {
     struct rng r = t_rng();
-    for (int round = 0; round < 2000; round++) {
+    for (int round = 0; round < 1000; round++) {
         uint8_t *text = g_malloc(3000);
         size_t n = random_text(&r, text, 3000);
         text = g_realloc(text, MAX(n, 1)); /* so that a look beyond it is noticed */
@@ -69,14 +84,23 @@ TEST(words_are_found_with_and_without_vectors)
 
 TEST(folding_makes_letters_small_and_no_others)
 {
-    for (unsigned c = 0; c < 256 * 9; c++) {
-        uint8_t text[9] = {0};
+    for (unsigned c = 0; c < 256 * 17; c++) {
+        uint8_t text[17] = {0};
         uint8_t was = text[c / 256] = (uint8_t)c;
-        words_fold(text, sizeof text);
+        assert_int_equal(words_fold(text, sizeof text), was > 127);
         uint8_t now = text[c / 256];
+        assert_true(was > 127 ? now == was : now <= 127);
         assert_int_equal(is_letter(now), is_letter(was));
         assert_true(!is_letter(was) || now == (uint8_t)g_ascii_tolower((char)was));
     }
+}
+
+TEST(small_letters_may_have_other_lengths)
+{
+    g_autoptr(GByteArray) folded = g_byte_array_new();
+    assert_false(words_fold_beyond_ascii(bytes_str("grün \xdc"), folded));
+    assert_true(words_fold_beyond_ascii(bytes_str("ÜȺİ\xdc ΣΟΦΟΣ Σ ΟΣΑ"), folded));
+    assert_true(bytes_eq(bytes_of(folded->data, folded->len), bytes_str("üⱥi\xdc σοφος σ οσα")));
 }
 
 TEST(a_short_key_is_itself_wherever_its_memory_ends)

@@ -1,0 +1,162 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Text as Windows and spreadsheets save it, and reports for spreadsheets, wherever the input is cut. */
+#include "mr/spec/spec.h"
+#include "tests/unit/mr/rig.h"
+
+#include <bzlib.h>
+
+#define BOM    "\xef\xbb\xbf"
+#define WORDS  "input: /t\nmap: @words -i\nreduce: @count\nreduces: 1\n"
+#define COUNT  "input: /t\nheader: yes\nmap: @select 1\nreduce: @count\nreduces: 1\n"
+#define CSV    "input: /t\nformat: csv\nheader: yes\n"
+#define REPORT CSV "out-header: first\n"
+#define SMALL  "split: 1K\n"
+
+static struct rig g;
+
+/* The output or the error. */
+static const char *run(const char *spec)
+{
+    if (rig_submit(&g, "x", spec) < 0)
+        fail_msg("%s", rig_cat(&g, NULL, "last-error"));
+    return strcmp(rig_wait(&g, "x"), "failed") == 0 ? rig_cat(&g, "x", "error")
+                                                    : rig_output(&g, "x");
+}
+
+static void repeat(GString *to, const char *line, unsigned n)
+{
+    while (n--)
+        g_string_append(to, line);
+}
+
+static void put_converted(const char *text, const char *encoding)
+{
+    gsize n;
+    g_autofree char *converted = g_convert(text, -1, encoding, "UTF-8", NULL, &n, NULL);
+    rig_write(&g, "/t", converted, n);
+}
+
+/* --- encodings -------------------------------------------------------------------------------- */
+
+TEST(words_are_the_same_in_each_encoding_of_unicode)
+{
+    static const char *const encodings[] = {"UTF-8", "UTF-16LE", "UTF-16BE", "UTF-32LE"};
+    g_autoptr(GString) text = g_string_new(BOM);
+    repeat(text, "Grün,GRÜN 𐐀\r\n", 40000); /* several frames, which cut its characters */
+    rig_begin(&g, 1);
+    for (size_t i = 0; i < ARRAY_LEN(encodings); i++) {
+        put_converted(text->str, encodings[i]);
+        assert_string_equal(run(WORDS "split: 300K\n"), "grün\t80000\n𐐨\t40000\n");
+    }
+    rig_end(&g);
+}
+
+TEST(grep_gets_utf_16_without_its_mark_and_with_its_blank_lines)
+{
+    rig_begin(&g, 1);
+    put_converted(BOM "ok\n\nÄ\nok", "UTF-16LE");
+    assert_string_equal(run("input: /t\nmap: @grep -v ^ok\n"), "\nÄ\n");
+    rig_write(&g, "/t", "\xff\xfex\0\0\xd8y\0\n", 9); /* half a pair, and half a character */
+    assert_string_equal(run("input: /t\nmap: @grep x\n"), "x\uFFFDy\n");
+    rig_end(&g);
+}
+
+TEST(an_incremental_job_reads_a_grown_file_of_utf_16_again)
+{
+    g_autoptr(GString) text = g_string_new(BOM);
+    repeat(text, "中\n", 1000);
+    rig_begin(&g, 1);
+    put_converted(text->str, "UTF-16LE");
+    assert_string_equal(run(WORDS SMALL "every: 100ms\n"), "中\t1000\n");
+    rig_append(&g, "/t", "\x87\x65");
+    T_EVENTUALLY(g_strcmp0(rig_output(&g, "x"), "中\t1000\n文\t1\n") == 0);
+    rig_end(&g);
+}
+
+TEST(words_of_another_encoding_get_a_warning_with_the_remedy)
+{
+    rig_begin(&g, 1);
+    rig_put(&g, "/t", "gr\xfcn\n");
+    run(WORDS);
+    T_CONTAINS(rig_cat(&g, "x", "status"), "encoding: windows-1252");
+    assert_string_equal(run(WORDS "encoding: windows-1252\n"), "grün\t1\n");
+    rig_end(&g);
+}
+
+TEST(lines_that_end_with_cr_get_a_warning_with_the_remedy)
+{
+    rig_begin(&g, 1);
+    rig_put(&g, "/t", "one\rtwo\r");
+    run("input: /t\nmap: @grep two\n");
+    T_CONTAINS(rig_cat(&g, "x", "status"), "encoding: bytes");
+    assert_string_equal(run("input: /t\nmap: @grep two\nencoding: bytes\n"), "two\n");
+    rig_end(&g);
+}
+
+/* --- reports ---------------------------------------------------------------------------------- */
+
+TEST(a_report_guards_formulas_and_no_numbers)
+{
+    rig_begin(&g, 1);
+    rig_put(&g, "/t",
+            "=a,b\n=1,-5\n\"@SUM(1,2)\",+49 (30) 1\n\t=1,-x|y\n''=1,'tis\n\"x,=1\",\"\r=1\"\n");
+    assert_string_equal(
+        run(REPORT "map: @identity\n"),
+        "'=a,b\n'=1,-5\n\"'@SUM(1,2)\",+49 (30) 1\n'\t=1,'-x|y\n''=1,'tis\n\"x,=1\",\"'\r=1\"\n");
+    T_CONTAINS(rig_cat(&g, "x", "status"), "out-formulas: yes");
+    rig_end(&g);
+}
+
+TEST(a_report_is_sorted_by_its_true_values)
+{
+    rig_begin(&g, 1);
+    rig_put(&g, "/t", "k,v\n=1,-2\n5,1\nA,1\n'=1,-3\n");
+    assert_string_equal(run(REPORT "map: @select k v\nreduce: @sum\nreduces: 1\n"),
+                        "k,sum_v\n5,1\n'=1,-5\nA,1\n");
+    rig_end(&g);
+}
+
+TEST(only_the_built_ins_of_a_report_guard)
+{
+    rig_begin(&g, 1);
+    rig_put(&g, "/t", "k,v\n=1,''=2\n");
+    assert_string_equal(run(REPORT "map: @select *\nout-formulas: yes\n"), "k,v\n=1,'=2\n");
+    assert_string_equal(run(CSV "map: @select *\n"), "=1,'=2\n");
+    assert_string_equal(run(CSV "map: cat\nout-columns: k,v\n"), "k,v\n=1,'=2\n");
+    assert_string_equal(
+        run(CSV "map: @select *\nout-header: yes\nthen:\nformat: csv\nheader: yes\nmap: cat\n"),
+        "=1,'=2\n");
+    rig_end(&g);
+}
+
+/* Rows of two fields, as built-ins write them. */
+static GByteArray *random_rows(struct rng *r)
+{
+    static const char bytes[] = "''==+-@|!(a1, \t\r\n\"";
+    GByteArray *rows = g_byte_array_new();
+    for (unsigned i = 0; i < 60000; i++) {
+        uint8_t field[24];
+        const size_t n = 1 + rng_below(r, rng_below(r, 8) ? 4 : sizeof field);
+        for (size_t k = 0; k < n; k++)
+            field[k] = (uint8_t)bytes[rng_below(r, strlen(bytes))];
+        csv_append_field(',', bytes_of(field, n), rows);
+        g_byte_array_append(rows, (const uint8_t *)(i % 2 ? "\n" : ","), 1);
+    }
+    return g_byte_array_append(rows, (const uint8_t *)"", 1);
+}
+
+TEST(a_job_that_reads_a_report_gets_the_true_values)
+{
+    struct rng r = t_rng();
+    g_autoptr(GByteArray) rows = random_rows(&r);
+    rig_begin(&g, 1);
+    rig_put(&g, "/t", (const char *)rows->data);
+    const char *report = run("input: /t\nformat: csv\nmap: @select 1 2\nout-columns: \"=a\",b\n");
+    assert_true(strlen(report) > rows->len + 1000);
+    rig_put(&g, "/t", report);
+    assert_true(strcmp(run(CSV "map: @select \"=a\" b\n"), (const char *)rows->data) == 0);
+    assert_true(strcmp(run(CSV "map: cat\n"), (const char *)rows->data) == 0);
+    rig_end(&g);
+}
+
+T_MAIN()
