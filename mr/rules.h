@@ -24,6 +24,6 @@ NODISCARD static inline int job_parse_stage(const struct job_record *j, unsigned
 {
     const int rc = spec_parse_stage("spec", (const char *)j->spec.p, j->spec.n, stage, ret, msg);
     if (rc == 0)
-        (*ret)->old_rules = !j->new_rules;
+        (*ret)->old_rules = (*ret)->table.old_rules = !j->new_rules;
     return rc;
 }

@@ -81,6 +81,15 @@ static void end_literal(struct literals *l, size_t n)
         l->at[l->n].p = (const uint8_t *)l->text + n;
 }
 
+/* In UTF-8, what follows the last byte of a character repeats all of it. Returns the new length. */
+static size_t drop_character(const struct literals *l, size_t n)
+{
+    const size_t start = (size_t)((const char *)l->at[l->n].p - l->text);
+    while (n > start && (l->text[n - 1] & 0xc0) == 0x80)
+        n--;
+    return n - (n > start && (l->text[n - 1] & 0xc0) == 0xc0);
+}
+
 static bool find_literals(struct literals *l, const char *re)
 {
     unsigned depth = 0;
@@ -99,6 +108,8 @@ static bool find_literals(struct literals *l, const char *re)
         bool is = a == ATOM_BYTE && !depth && (!repeat || repeat == '+');
         if (is)
             l->text[n++] = c;
+        else if (repeat && (c & 0xc0) == 0x80)
+            n = drop_character(l, n);
         if (!is || repeat)
             end_literal(l, n);
         l->all &= (is && !repeat) || (a == ATOM_ANY && repeat == '*');

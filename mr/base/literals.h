@@ -2,8 +2,8 @@
 /*
  * literals.h - the texts that every match of a regular expression has in it: `the` and `of` in `the.*of`.
  *
- * To look for a text is much faster than to match, and most lines lack it. Expressions are extended ones in the
- * C locale, as regcomp(3) has them. Where one is not clear, it has no literals.
+ * To look for a text is much faster than to match, and most lines lack it. Expressions are extended ones, as
+ * regcomp(3) has them, by bytes or in UTF-8. Where one is not clear, it has no literals.
  */
 #pragma once
 

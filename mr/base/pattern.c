@@ -2,11 +2,13 @@
 #include "mr/base/pattern.h"
 
 #include <glib.h>
+#include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
 
 #define DEPTH_MAX 100
 #define PARTS_MAX 1000
+#define EXPANDED_MAX MIB(8) /* Further ranges stay as they are. All of Unicode takes half of this. */
 
 /* What a parenthesis that is still open holds so far. */
 struct group {
@@ -95,6 +97,67 @@ enum pattern_cost pattern_cost(const char *re)
             return PATTERN_LARGE;
     }
     return cost;
+}
+
+bool pattern_is_quick(const char *re)
+{
+    g_autoptr(GString) first_bytes = g_string_new(NULL);
+    for (const char *p = re; *p; p++)
+        if ((*p & 0xc0) != 0x80)
+            g_string_append_c(first_bytes, *p);
+    return pattern_cost(re) == PATTERN_QUICK && pattern_cost(first_bytes->str) == PATTERN_QUICK;
+}
+
+static locale_t utf8_locale;
+
+static void load_utf8_locale(void)
+{
+    utf8_locale = newlocale(LC_CTYPE_MASK, PATTERN_LOCALE, (locale_t)0);
+}
+
+locale_t pattern_utf8_locale(void)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    pthread_once(&once, load_utf8_locale);
+    return utf8_locale;
+}
+
+/* Appends a bracket expression up to its last byte, `end`. */
+static void expand_bracket(const char *p, const char *end, GString *to)
+{
+    const char *first = p + (p[1] == '^' ? 2 : 1);
+    g_string_append_len(to, p, first - p);
+    for (p = first; p < end;) {
+        const gunichar from = g_utf8_get_char(p);
+        const char *next = g_utf8_next_char(p);
+        g_string_append_len(to, p, next - p);
+        p = next;
+        const gunichar last = p + 1 < end && *p == '-' ? g_utf8_get_char(p + 1) : 0;
+        if (last < 0x80 || last < from || to->len > EXPANDED_MAX)
+            continue;
+        if (from < 0x80)
+            g_string_append(to, "-\x7f");
+        for (gunichar c = MAX(from + 1, 0x80); c <= last; c++)
+            if (g_unichar_validate(c))
+                g_string_append_unichar(to, c);
+        p = g_utf8_next_char(p + 1);
+    }
+}
+
+char *pattern_expand_ranges(const char *re)
+{
+    GString *to = g_string_new(NULL);
+    for (const char *p = re; *p; p++) {
+        const char *end = *p == '[' ? skip_bracket(p) : p;
+        if (end > p && *end == ']') {
+            expand_bracket(p, end, to);
+            p = end;
+        } else if (*p == '\\' && p[1]) {
+            g_string_append_c(to, *p++);
+        }
+        g_string_append_c(to, *p);
+    }
+    return g_string_free(to, FALSE);
 }
 
 static char *lost_escape(char letter)

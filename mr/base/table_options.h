@@ -54,7 +54,22 @@ struct table_options {
     /* The last column, from 1, at which a key of `sort` or `partition` begins; 0: not checked. */
     unsigned sort_column;
     struct where where;
+    bool is_input;  /* of the job, and not the output of a stage */
+    bool is_sheet;  /* CSV or TSV, and not lines that only have an encoding or comments */
+    bool old_rules; /* as in the spec (mr/rules.h) */
 };
+
+/* May the file have a line `sep=X`, and empty rows below its data (mr/table/padding.h)? */
+static inline bool table_from_spreadsheet(const struct table_options *o)
+{
+    return o->is_input && o->is_sheet && !o->old_rules;
+}
+
+/* May it be a report, in which formulas have guards (mr/base/formula.h)? */
+static inline bool table_has_guards(const struct table_options *o)
+{
+    return o->is_input && o->syntax == TABLE_CSV && o->header && o->sep != '\'' && !o->old_rules;
+}
 
 /* The lines above this one are skipped. */
 static inline unsigned table_first_line(const struct table_options *o)

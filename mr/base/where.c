@@ -2,7 +2,6 @@
 #include "mr/base/where.h"
 
 #include <locale.h>
-#include <pthread.h>
 #include <string.h>
 #include "cluster/base/err.h"
 #include "mr/base/lookalike.h"
@@ -11,7 +10,6 @@
 #define BLANKS       " \t\n"
 #define EXPONENT_MAX 1000000000
 #define DAY_BYTES    10 /* of 2026-09-01 */
-#define UTF8_LOCALE  "C.UTF-8"
 
 /* --- numbers ---------------------------------------------------------------------------------- */
 
@@ -156,13 +154,6 @@ static char *take_constant(const char **at, struct condition *c)
     return NULL;
 }
 
-static locale_t utf8_locale; /* 0: this machine lacks it */
-
-static void load_utf8_locale(void)
-{
-    utf8_locale = newlocale(LC_CTYPE_MASK, UTF8_LOCALE, (locale_t)0);
-}
-
 /* locale 0: by bytes. */
 static char *compile_in(locale_t locale, const char *text, regex_t **ret)
 {
@@ -182,31 +173,18 @@ static char *compile_in(locale_t locale, const char *text, regex_t **ret)
                                : "");
 }
 
-/* Every node compiles it, so it must be cheap, whether `*` repeats a byte or a character. */
-static bool is_quick(const char *pattern)
-{
-    g_autoptr(GString) first_bytes = g_string_new(NULL);
-    for (const char *p = pattern; *p; p++)
-        if ((*p & 0xc0) != 0x80)
-            g_string_append_c(first_bytes, *p);
-    return pattern_cost(pattern) == PATTERN_QUICK &&
-           pattern_cost(first_bytes->str) == PATTERN_QUICK;
-}
-
 static char *compile(struct condition *c)
 {
-    static pthread_once_t once = PTHREAD_ONCE_INIT;
     char *why = pattern_check_syntax(c->constant, true);
     c->numeric = false;
     if (why)
         return why;
-    if (!is_quick(c->constant))
+    if (!pattern_is_quick(c->constant)) /* Every node compiles it. */
         return g_strdup_printf("the pattern '%s' is too complex (use a command)", c->constant);
-    pthread_once(&once, load_utf8_locale);
-    if (!utf8_locale)
-        return g_strdup("patterns need the locale " UTF8_LOCALE " (install it on this machine)");
+    if (!pattern_utf8_locale())
+        return g_strdup(PATTERN_NO_LOCALE);
     if (g_utf8_validate(c->constant, -1, NULL))
-        why = compile_in(utf8_locale, c->constant, &c->utf8_pattern);
+        why = compile_in(pattern_utf8_locale(), c->constant, &c->utf8_pattern);
     return why ? why : compile_in((locale_t)0, c->constant, &c->pattern);
 }
 
@@ -400,7 +378,7 @@ static int match(const struct condition *c, struct bytes field)
     if (!c->utf8_pattern || (g_str_is_ascii(text) && g_str_is_ascii(c->constant)) ||
         !g_utf8_validate(text, -1, NULL))
         return regexec(c->pattern, text, 0, NULL, 0);
-    locale_t before = uselocale(utf8_locale);
+    locale_t before = uselocale(pattern_utf8_locale());
     int rc = regexec(c->utf8_pattern, text, 0, NULL, 0);
     uselocale(before);
     return rc;

@@ -128,6 +128,7 @@ static const char readme[] =
     "    out-format  gz or zst: compress the output (line)\n"
     "    out-header  a header row in each part: yes; only in part-00000: first (no)\n"
     "    out-columns the names in that row: city,total\n"
+    "    out-formulas  yes: no apostrophe before formulas in CSV with a header (no)\n"
     "    mode        run; keep: update the result when the input changes; local: one task at a\n"
     "                time; check: only show the tasks, columns and first records (run)\n"
     "    every       how often mode: keep checks the input (10s)\n"

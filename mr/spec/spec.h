@@ -172,6 +172,7 @@ struct spec {
     char *sort_text, *partition_text; /* as written; NULL: not given */
     enum compression out_compression;
     enum out_header out_header;
+    bool out_formulas;            /* a report has them without guards (spec_text.h) */
     struct selection out_columns; /* the names in it; none: those of the selected columns */
     /* Of a @join of columns; otherwise empty. Its map is then BUILTIN_SELECT, whatever its text. */
     struct selection join_columns[JOIN_SIDES];

@@ -74,6 +74,8 @@ typedef char *spec_set_fn(struct spec *s, const char *value);
     /* spec_io.c */                                                                                \
     KEY("snapshot", spec_set_snapshot)                                                             \
     KEY("out-format", spec_set_out_format)                                                         \
+    /* spec_out_header.c */                                                                        \
+    KEY("out-formulas", spec_set_out_formulas)                                                     \
     /* spec_chain.c: other jobs, other runs */                                                     \
     KEY("output", spec_set_output)                                                                 \
     KEY("overwrite", spec_set_overwrite)                                                           \

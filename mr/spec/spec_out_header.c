@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The header row of a result: `out-header` and `out-columns`. */
+/* The header row of a result: `out-header` and `out-columns`; and `out-formulas`, for a result that has one. */
 #include "mr/spec/spec_keys.h"
 
 #include <string.h>
@@ -22,6 +22,15 @@ char *spec_set_out_columns(struct spec *s, const char *value)
     if (!why && *value)
         why = g_strdup("put commas between the names, and quotes around a name with blanks");
     return why;
+}
+
+char *spec_set_out_formulas(struct spec *s, const char *value)
+{
+    spec_needs(s, LEVEL_11, "remove out-formulas, since results are exact until then");
+    s->out_formulas = strcmp(value, "yes") == 0;
+    if (s->out_formulas || strcmp(value, "no") == 0)
+        return NULL;
+    return g_strdup_printf("\"%s\" is neither yes nor no", value);
 }
 
 char *spec_complete_result(struct spec *s, bool own_out_header, const char **ret_key)
@@ -132,6 +141,8 @@ void spec_print_result(const struct spec *s, GString *out)
     if (s->out_header)
         g_string_append_printf(out, "out-header %s\n",
                                s->out_header == OUT_HEADER_ALL ? "yes" : "first");
+    if (s->out_formulas && spec_is_last_stage(s))
+        g_string_append(out, "out-formulas yes\n");
     for (unsigned i = 0; i < s->out_columns.n; i++)
         g_string_append_printf(out, "%s%s%s", i ? "," : "out-columns ",
                                s->out_columns.columns[i].text,

@@ -201,6 +201,8 @@ static void complete_cleaning(struct spec *s, bool named)
     t->first_only = last_numbered_column(s) <= 1 && spec_last_sort_field(s) <= 1 &&
                     s->reduce.builtin != BUILTIN_JOIN && (s->stage || !spec_selects_rest(s)) &&
                     (!t->keyed || s->reduce.builtin == BUILTIN_COUNT);
+    t->is_input = !s->stage;
+    t->is_sheet = t->blank_rows || (t->syntax == TABLE_LINES && (t->selects || t->where.n));
     t->joins = spec_joins_columns(s);
     t->quotes_blank = s->feeds_files && t->syntax == TABLE_CSV &&
                       (spec_runs(&s->map) ||

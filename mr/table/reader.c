@@ -122,7 +122,7 @@ static int not_convertible(const struct table_reader *r, struct errmsg *msg)
 }
 
 /* Passes on the whole records of the buffer, and keeps the rest. */
-static int drain(struct table_reader *r, struct errmsg *msg)
+static int read_buffer(struct table_reader *r, struct errmsg *msg)
 {
     const size_t readable = r->length + PADDING;
     size_t used;
@@ -136,24 +136,79 @@ static int drain(struct table_reader *r, struct errmsg *msg)
     r->length -= used;
     r->offset += used;
     memmove(r->buffer, r->buffer + used, r->length);
-    return r->length > RECORD_MAX ? table_too_long(r, msg) : 0;
+    return 0;
+}
+
+static void append(struct table_reader *r, struct bytes text)
+{
+    reserve(r, text.n);
+    if (text.n)
+        memcpy(r->buffer + r->length, text.p, text.n);
+    r->length += text.n;
+}
+
+/* Reads the lines that were held back. The buffer has what follows them, and keeps it. */
+static int read_held(struct table_reader *r, struct errmsg *msg)
+{
+    g_autoptr(GByteArray) lines = g_byte_array_new();
+    g_autofree uint8_t *rest = g_memdup2(r->buffer, r->length);
+    const size_t n_rest = r->length;
+    int rc = 0;
+    r->length = 0;
+    r->empty.holds = false;
+    r->empty.are_rows = true;
+    while (rc == 0 && empty_rows_next(&r->empty, r->options->sep, SLICE_BYTES, lines)) {
+        append(r, bytes_of(lines->data, lines->len));
+        rc = read_buffer(r, msg);
+    }
+    r->empty.are_rows = false;
+    append(r, bytes_of(rest, n_rest));
+    return rc;
+}
+
+/* As read_buffer, but holds back the padding that the buffer ends with. */
+static int drain(struct table_reader *r, struct errmsg *msg)
+{
+    bool has_rows = true;
+    int rc = r->empty.holds ? empty_rows_hold(r, &has_rows, msg) : 0;
+    if (rc == 0 && has_rows && r->empty.holds)
+        rc = read_held(r, msg);
+    if (rc == 0 && has_rows)
+        rc = read_buffer(r, msg);
+    if (rc == 0 && has_rows && r->empty.holds)
+        rc = empty_rows_hold(r, &has_rows, msg);
+    return rc == 0 && r->length > RECORD_MAX ? table_too_long(r, msg) : rc;
+}
+
+/* A first line that the spec skips anyway may name any separator. */
+static int check_named_sep(const struct table_reader *r, struct errmsg *msg)
+{
+    const struct table_options *o = r->options;
+    const char named = r->form.named_sep, alone[] = {named, '\0'};
+    if (!named || named == o->sep || table_first_line(o) > 1 ||
+        table_is_comment(o->comment, bytes_of(r->buffer, r->length)))
+        return 0;
+    return table_fail(r, msg, -ERR_NOT_FOUND,
+                      "the first line names another separator (write sep: %s)",
+                      named == '\t'  ? "TAB"
+                      : named == ' ' ? "SPACE"
+                                     : alone);
 }
 
 static int add_slice(struct table_reader *r, struct bytes raw, struct errmsg *msg)
 {
     size_t from = r->length;
     bool ok = !r->converter || !raw.n || convert(r, raw);
-    reserve(r, raw.n);
-    if (!r->converter && raw.n) {
-        memcpy(r->buffer + r->length, raw.p, raw.n);
-        r->length += raw.n;
-    }
+    append(r, r->converter ? BYTES_NONE : raw);
     if (!r->started && r->form.wide)
         text_form_examine(&r->form, r->options, bytes_of(r->buffer, r->length));
+    int rc = r->started ? 0 : check_named_sep(r, msg);
+    if (rc < 0)
+        return rc;
     r->started = true;
     for (size_t i = from; r->form.returns && i < r->length; i++)
         r->buffer[i] = r->buffer[i] == '\r' ? '\n' : r->buffer[i];
-    int rc = drain(r, msg);
+    rc = drain(r, msg);
     return rc < 0 || ok || (r->head_only && r->bound) ? rc : not_convertible(r, msg);
 }
 
@@ -177,9 +232,20 @@ static int end_line(struct table_reader *r, struct errmsg *msg)
 {
     if (!r->length)
         return 0;
-    reserve(r, 1);
-    r->buffer[r->length++] = '\n';
+    const bool may_be_padding =
+        r->form.crlf && r->buffer[r->length - 1] == (uint8_t)r->options->sep;
+    append(r, bytes_str(may_be_padding ? "\r\n" : "\n"));
     return drain(r, msg);
+}
+
+/* Nothing more is fed. */
+static int end_padding(struct table_reader *r, struct errmsg *msg)
+{
+    if (!r->empty.holds)
+        return 0;
+    if (!r->empty.row_follows)
+        empty_rows_drop(r);
+    return read_held(r, msg);
 }
 
 /* --- files ------------------------------------------------------------------------------------ */
@@ -190,6 +256,7 @@ static void rewind_file(struct table_reader *r)
     if (r->converter)
         g_iconv_close(TAKE(r->converter));
     g_byte_array_set_size(r->pending, 0);
+    r->empty = (struct empty_rows){.runs = g_array_set_size(r->empty.runs, 0)};
     r->form = (struct text_form){0};
     r->probe = (struct utf8_probe){0};
     r->started = r->head_only = false;
@@ -320,13 +387,25 @@ int table_flush(struct table_reader *r, struct errmsg *msg)
     return r->started ? 0 : start_with_pending(r, msg);
 }
 
+void table_row_follows(struct table_reader *r)
+{
+    r->empty.row_follows = true;
+}
+
 int table_end(struct table_reader *r, struct errmsg *msg)
 {
     int rc = table_flush(r, msg);
     if (rc == 0 && r->pending->len)
         rc = not_convertible(r, msg);
+    /* This comes first, because other splits take a last line without an end for padding, too. */
+    if (rc == 0)
+        rc = end_padding(r, msg);
     if (rc == 0)
         rc = end_line(r, msg);
+    if (rc == 0)
+        rc = end_padding(r, msg);
+    if (rc == 0)
+        empty_rows_warn(r);
     if (rc == 0)
         rc = check_not_utf8(r, msg);
     if (rc == 0)
@@ -370,6 +449,7 @@ struct table_reader *table_reader_create(const struct table_options *options,
     }
     warn_of_invisible_nulls(r);
     r->pending = g_byte_array_new();
+    r->empty.runs = g_array_new(FALSE, FALSE, sizeof(struct line_run));
     r->nodes = g_ptr_array_new_with_free_func(g_free);
     r->splitter.syntax = options->syntax;
     r->splitter.fields = g_new(struct field, COLUMNS_MAX);
@@ -384,6 +464,7 @@ void table_reader_destroy(struct table_reader *r)
     json_parser_destroy(r->json);
     g_ptr_array_unref(r->nodes);
     g_byte_array_unref(r->pending);
+    g_array_unref(r->empty.runs);
     g_free(r->splitter.fields);
     g_free(r->buffer);
     g_free(r->scratch);

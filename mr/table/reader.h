@@ -8,7 +8,8 @@
  *         table_feed(r, bytes) ...; table_end(r);
  *
  * It converts the encoding, removes a byte order mark, blank lines, comments and the header, accepts
- * any line ends, and applies `where`. In a table of one column, a blank line is a row.
+ * any line ends, and applies `where`. In a table of one column, a blank line is a row. In the input of
+ * a job it also removes a line `sep=X`, padding (padding.h) and guards (mr/base/formula.h).
  * Columns are looked up in the header of each file. Memory is bounded by
  * the longest record. One thread; no I/O.
  *
@@ -88,6 +89,8 @@ NODISCARD int table_examine_head(struct table_reader *r, struct bytes head, stru
 NODISCARD int table_feed(struct table_reader *r, struct bytes text, struct errmsg *msg);
 /* Nothing is read before the head has been fed. This reads the whole records of a shorter text. */
 NODISCARD int table_flush(struct table_reader *r, struct errmsg *msg);
+/* Before table_end: the file has more than padding after what was fed. */
+void table_row_follows(struct table_reader *r);
 NODISCARD int table_end(struct table_reader *r, struct errmsg *msg);
 
 /* The present file's header in the form of its records, without a line end. NULL: none was read. */

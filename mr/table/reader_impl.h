@@ -31,6 +31,23 @@ struct blank_lines {
     bool wrong;              /* one has refuted it, so there must be no blank line */
 };
 
+/* Equal lines of padding. */
+struct line_run {
+    uint32_t seps, returns;
+    uint64_t lines;
+};
+
+/* The lines that come before the buffer, and may be the padding at the end of the file (padding.h). */
+struct empty_rows {
+    GArray *runs;            /* of struct line_run */
+    guint next;              /* the first that has not been given back */
+    bool holds;              /* the buffer is not read until a row follows */
+    bool are_rows;           /* they are being given back */
+    bool row_follows;        /* what is fed */
+    uint64_t last_kept;      /* stats.records after the last row of empty fields; 0: none */
+    const uint8_t *rows_end; /* in the buffer: a row follows the empty rows before this */
+};
+
 /* How the fields of the present file are reordered. */
 struct column_order {
     unsigned *from; /* field i of a new record is field from[i]; NULL: records stay as they are */
@@ -94,6 +111,7 @@ struct table_reader {
     unsigned n_conditions, n_bindings, row_keys;
 
     struct blank_lines blank;
+    struct empty_rows empty;
     struct column_order order;
     bool warned_width; /* about a record of any file */
 
@@ -105,6 +123,7 @@ struct table_reader {
     struct splitter splitter;
     uint64_t below_title; /* the line after it; its last record may have several */
     bool has_quotes;      /* anywhere in the buffer, if options->check_quotes */
+    bool has_guards;      /* perhaps, in the buffer (mr/base/formula.h) */
     bool verbatim; /* its selected fields need no check, and no change but for their quotes */
     struct table_text run; /* records that have not been passed on yet */
     struct bytes *batch;   /* or rows */
@@ -166,6 +185,17 @@ void blank_lines_decide(struct table_reader *r, bool whole);
 NODISCARD int blank_lines_check(struct table_reader *r, const struct raw_record *record, bool blank,
                                 struct errmsg *msg);
 NODISCARD int blank_lines_end(const struct table_reader *r, struct errmsg *msg);
+
+/* empty_rows.c. True if the buffer has only padding from this record on. That sets empty.holds. */
+bool empty_rows_begin_at(struct table_reader *r, const uint8_t *record);
+/* Moves the whole lines of padding from the start of the buffer to empty.runs. */
+NODISCARD int empty_rows_hold(struct table_reader *r, bool *ret_row_follows, struct errmsg *msg);
+/* Counts the empty rows as blank lines. The empty lines stay, since they may be rows. */
+void empty_rows_drop(struct table_reader *r);
+/* At the end. A last row of empty fields without CR LF may be from a database or from a spreadsheet. */
+void empty_rows_warn(const struct table_reader *r);
+/* Takes the next lines, until they have `most` bytes. False: none was left. */
+bool empty_rows_next(struct empty_rows *e, char sep, size_t most, GByteArray *ret);
 
 /* column_positions.c. -ERR_NOT_FOUND: the header shows that a numbered column has moved. */
 NODISCARD int positions_check(struct table_reader *r, struct errmsg *msg);

@@ -5,6 +5,7 @@
 #include <string.h>
 #include "cluster/base/codec.h"
 #include "mr/base/format.h"
+#include "mr/base/formula.h"
 #include "mr/base/record.h"
 
 #define EACH_BYTE(c) (UINT64_C(0x0101010101010101) * (c))
@@ -56,9 +57,10 @@ static size_t standardize(struct table_reader *r, struct bytes text)
            text.p[text.n - 1] == ' ')
         text.n--; /* json_paths_expect has filled the line up */
     bool trim = r->padded && r->options->trims_text;
-    if (!trim && !(r->options->backslash && memchr(text.p, '\\', text.n)))
-        return text.n;
-    return splitter_rewrite(&r->splitter, r->buffer + (text.p - r->buffer), trim);
+    uint8_t *p = r->buffer + (text.p - r->buffer);
+    if (trim || (r->options->backslash && memchr(text.p, '\\', text.n)))
+        text.n = splitter_rewrite(&r->splitter, p, trim);
+    return r->has_guards ? formula_unguard_records(r->options->sep, p, text.n) : text.n;
 }
 
 static int add_quoted_blank(struct table_reader *r, struct errmsg *msg)
@@ -130,7 +132,7 @@ static inline struct bytes field_at(struct table_reader *r, unsigned i)
 
 struct bytes records_field(struct table_reader *r, unsigned i)
 {
-    return field_at(r, i);
+    return r->has_guards ? formula_unguard(field_at(r, i)) : field_at(r, i);
 }
 
 /* Are all bytes from 1 to 127? Reads up to seven bytes beyond. */
@@ -176,6 +178,8 @@ static inline int get_value(struct table_reader *r, const struct binding *b, str
     struct bytes field = !b->node     ? field_at(r, b->field)
                          : b->node->n ? bytes_of(b->node->p, b->node->n)
                                       : bytes_of(nothing, 0);
+    if (r->has_guards)
+        field = formula_unguard(r->padded ? field_trim(field) : field);
     if (r->padded)
         field = field_trim(field);
     if (r->options->nulls && is_null_word(r->options, field))
@@ -195,7 +199,7 @@ static bool is_verbatim(const struct table_reader *r)
 {
     const struct table_options *o = r->options;
     if (!r->bound || !r->selection || o->syntax == TABLE_JSON || o->escaped || o->nulls ||
-        r->padded)
+        r->padded || r->has_guards)
         return false;
     for (unsigned i = r->n_conditions; i < r->n_bindings; i++)
         if (r->bindings[i].column->from)
@@ -220,9 +224,14 @@ static bool is_blank(const struct table_reader *r, struct bytes text)
     return true;
 }
 
+static bool is_sep_line(const struct table_reader *r)
+{
+    return r->form.named_sep && !r->origin && r->line == 1;
+}
+
 static bool is_title(const struct table_reader *r)
 {
-    return !r->bound && !r->origin && r->line < table_first_line(r->options);
+    return !r->bound && !r->origin && (r->line < table_first_line(r->options) || is_sep_line(r));
 }
 
 /* A row of empty fields is a record, if it has as many as the others. */
@@ -249,7 +258,7 @@ static inline bool is_left_out(const struct table_reader *r, const struct raw_re
 
 static void leave_out(struct table_reader *r, const struct raw_record *record)
 {
-    bool blank = is_blank(r, record->text);
+    bool blank = is_blank(r, record->text) || is_sep_line(r);
     *(record->comment ? &r->stats.comments
       : blank         ? &r->stats.blank
                       : &r->stats.titles) += !r->head_only;
@@ -465,18 +474,37 @@ static inline bool next_record(struct table_reader *r, struct raw_record *ret)
                                                  : splitter_next(&r->splitter, ret);
 }
 
+static bool begins_padding(struct table_reader *r, const struct raw_record *record)
+{
+    if (!is_blank(r, record->text) || r->head_only || !table_from_spreadsheet(r->options))
+        return false;
+    if (empty_rows_begin_at(r, record->text.p))
+        return true;
+    if (!is_left_out(r, record))
+        r->empty.last_kept = r->stats.records + 1;
+    return false;
+}
+
 int records_read(struct table_reader *r, size_t *ret_used, struct errmsg *msg)
 {
+    const uint8_t sep = (uint8_t)r->options->sep;
     struct raw_record record;
     int rc = 0;
     r->buffer[r->length] = '\n';
     if (r->options->syntax == TABLE_JSON)
         json_paths_expect(r);
     r->has_quotes = r->options->check_quotes && memchr(r->buffer, '"', r->length);
+    r->has_guards = table_has_guards(r->options) &&
+                    formula_may_have_guards(r->options->sep, bytes_of(r->buffer, r->length));
+    r->empty.rows_end = r->buffer;
     r->verbatim = is_verbatim(r);
     r->splitter.dialect = r->form.dialect;
     splitter_start(&r->splitter, r->buffer, r->length);
     while (rc == 0 && !(r->head_only && r->bound) && next_record(r, &record)) {
+        if (*record.text.p == sep && begins_padding(r, &record)) {
+            r->splitter.at = record.text.p;
+            break;
+        }
         if (r->blank.unchecked && (rc = check_blank_lines(r, &record, msg)) < 0)
             break;
         if (record.text.n > RECORD_MAX) /* never skipped: quote_state.h relies on that */

@@ -16,9 +16,13 @@ struct text_form {
     unsigned mark_bytes; /* of a byte order mark */
     const char *wide;    /* UTF-16 or UTF-32, as iconv(3) names it; NULL: neither */
     bool returns;        /* lines end with CR alone */
+    bool crlf;           /* the first line ends with CR LF */
+    char named_sep;      /* by a first line `sep=X`; 0: there is none, or the options know none */
     struct dialect dialect;
 };
 
+/* Only `mark_bytes` and `wide`. guess: UTF-16 may lack the mark. */
+struct text_form text_form_encoding(struct bytes head, bool guess);
 struct text_form text_form_of(const struct table_options *o, struct bytes head);
 /* Completes the form of a wide file, from the head after its conversion. */
 void text_form_examine(struct text_form *f, const struct table_options *o, struct bytes head);

@@ -66,6 +66,8 @@ NODISCARD int task_check(struct task *t);
 NODISCARD int task_find_headings(struct task *t);
 NODISCARD int task_read_headings(struct task *t);
 NODISCARD int task_write_header(struct task *t);
+/* After the result was flushed. */
+void task_warn_of_guards(struct task *t, const struct outbuf *result);
 
 /* Is it the first task of its phase? */
 static inline bool task_is_first(void)

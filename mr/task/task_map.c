@@ -4,10 +4,13 @@
 #include <errno.h>
 #include <string.h>
 #include <unistd.h>
+#include "mr/spec/spec_text.h"
+#include "mr/table/text_form.h"
 #include "mr/task/builtin/builtin.h"
 #include "mr/task/builtin/row_text.h"
 #include "mr/task/io/input.h"
 #include "mr/task/io/map_table.h"
+#include "mr/task/io/wide_text.h"
 #include "mr/task/process/command.h"
 #include "mr/task/process/file_command.h"
 #include "mr/task/process/items.h"
@@ -43,6 +46,8 @@ struct map {
     struct in_files files; /* with `feed: files` */
     struct items *items; /* with `each`; or NULL */
     bool header_sent;
+    struct wide_text wide; /* open if the present file is converted */
+    unsigned mark_bytes;   /* of a byte order mark that the next lines begin with */
 };
 
 static void took_input(struct map *m, struct bytes b)
@@ -102,6 +107,11 @@ static int feed_builtin(struct map *m, struct bytes whole)
 {
     if (!m->table.reader)
         took_input(m, whole);
+    if (m->mark_bytes && whole.n) {
+        whole = bytes_of(whole.p + m->mark_bytes, whole.n - m->mark_bytes);
+        m->lines_at += m->mark_bytes;
+        m->mark_bytes = 0;
+    }
     m->lines_in = whole;
     int rc = m->native ? call_map(m, whole)
                        : map_builtin_feed(&m->builtin, (uint8_t *)(uintptr_t)whole.p, whole.n,
@@ -148,9 +158,46 @@ static int map_read_table(struct map *m, uint64_t off)
     return rc;
 }
 
+static int find_encoding(struct map *m, uint64_t off)
+{
+    m->mark_bytes = 0;
+    if (off || !spec_converts_lines(m->t->spec))
+        return 0;
+    const int rc = input_examine(&m->input);
+    if (rc < 0)
+        return rc;
+    const struct text_form form = text_form_encoding(m->input.ahead, true);
+    m->mark_bytes = form.mark_bytes ? 3 : 0; /* in UTF-8 */
+    if (!form.wide)
+        return 0;
+    m->t->first = PLACE_UNKNOWN;
+    if (!wide_text_open(&m->wide, form.wide))
+        return errmsg_set(&m->t->msg, -ERR_FORMAT, "%s: this machine cannot convert from %s",
+                          m->input.path, form.wide);
+    return 0;
+}
+
+/* Puts the next text of a wide file into m->in, as input_next_into does with that of others. */
+static int next_converted(struct map *m, struct bytes *ret)
+{
+    struct bytes piece;
+    const int rc = input_next(&m->input, &piece);
+    if (rc >= 0 && m->input.marked) {
+        m->t->fatal = true;
+        return errmsg_set(&m->t->msg, -ERR_FORMAT,
+                          "%s is not UTF-8, so it cannot be split (write split: file)",
+                          m->input.path);
+    }
+    if (rc <= 0)
+        return rc;
+    uint8_t *to = lines_reserve(&m->in, wide_text_room(piece.n));
+    *ret = bytes_of(to, wide_text_convert(&m->wide, piece, to));
+    return 1;
+}
+
 static int map_run_builtin(struct map *m, const char *path, uint64_t off)
 {
-    struct bytes b, whole;
+    struct bytes b = BYTES_NONE, whole;
     int rc;
     if (m->native)
         native_begin_file(m->native, path);
@@ -159,8 +206,12 @@ static int map_run_builtin(struct map *m, const char *path, uint64_t off)
     m->lines_at = 0;
     if (m->table.reader)
         return map_read_table(m, off);
-    while ((rc = input_next_into(&m->input, reserve_lines, m, &b)) > 0) {
-        rc = m->input.in_shm && !m->input.decompressor
+    if ((rc = find_encoding(m, off)) < 0)
+        return rc;
+    const bool wide = m->wide.converter != NULL;
+    while ((rc = wide ? next_converted(m, &b)
+                      : input_next_into(&m->input, reserve_lines, m, &b)) > 0) {
+        rc = m->input.in_shm && !m->input.decompressor && !wide
                  ? lines_join(&m->in, b, INPUT_SHM_HEADROOM, &whole)
                  : lines_commit(&m->in, b.n, &whole);
         if (rc < 0)
@@ -384,6 +435,7 @@ static int map_run_segment(struct map *m, const char *path, uint64_t off, uint64
                                    : map_run_command(m, path, off, length);
     if (rc == 0 && s->map.builtin && spec_passes_header(s))
         rc = send_builtin_header(m);
+    wide_text_close(&m->wide);
     input_end(&m->input);
     return rc;
 }
@@ -458,6 +510,7 @@ static int map_complete(struct map *m)
     if (!m->out.collector) {
         int no = outbuf_flush(&m->lines);
         t->records_out = m->lines.lines;
+        task_warn_of_guards(t, &m->lines);
         return no ? errmsg_set(&t->msg, -ERR_IO, "output: %s", strerror(no)) : 0;
     }
     int rc = collector_complete(m->out.collector, &t->msg);
@@ -508,6 +561,7 @@ int task_map(struct task *t)
     m.from.format = t->spec->records;
     outbuf_init(&m.lines, t->out, OUT_BYTES);
     m.lines.format = t->spec->records;
+    m.lines.guards_formulas = t->spec->map.builtin && spec_guards_formulas(t->spec);
     if (t->partitions) {
         m.op = t->spec->combine && spec_adds_up(t->spec) ? combine_op_of(t->spec) : COMBINE_NONE;
         m.out.collector = collector_create(t->partitions, m.op, t->budget, TASK_FILE);
@@ -530,9 +584,9 @@ int task_map(struct task *t)
     const struct item_sink sink = {begin_output, t->partitions ? take_output : NULL, end_output, &m};
     if (t->spec->each)
         m.items = items_create(&m.input, &sink, &m.bytes_in);
-    int rc = map_builtin_init(&m.builtin, &t->spec->map, &m.out, &t->msg);
+    int rc = map_builtin_init(&m.builtin, t->spec, &m.out, &t->msg);
     t->fatal = rc < 0;
-    m.builtin.format = t->format;
+    m.builtin.remarks = &t->remarks;
     if (rc == 0)
         rc = load_functions(&m);
     if (rc == 0 && m.items)

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/sendfile.h>
 #include <unistd.h>
+#include "mr/spec/spec_text.h"
 #include "mr/task/sort/sort_key.h"
 #include "mr/task/process/command.h"
 #include "mr/task/process/file_command.h"
@@ -200,6 +201,7 @@ static int reduce_complete(struct reduce *r)
 {
     int no = outbuf_flush(&r->lines);
     r->t->records_out = r->lines.lines;
+    task_warn_of_guards(r->t, &r->lines);
     if (no)
         return errmsg_set(&r->t->msg, -ERR_IO, "output: %s", strerror(no));
     if (r->stats.groups)
@@ -301,6 +303,7 @@ int task_reduce(struct task *t)
     r.sources = g_array_new(FALSE, FALSE, sizeof(struct merge_source));
     outbuf_init(&r.lines, t->out, OUT_BYTES);
     t->format = r.lines.format = t->spec->records;
+    r.lines.guards_formulas = t->spec->reduce.builtin && spec_guards_formulas(t->spec);
     int rc = reduce(&r);
     t->fatal |= rc == -ERR_CONFIG && t->spec->reduce.builtin; /* a bad value */
     merge_destroy(r.merge);

@@ -3,7 +3,10 @@
 
 #include <fcntl.h>
 #include <string.h>
+#include "mr/spec/spec_text.h"
+#include "mr/table/padding.h"
 #include "mr/table/reader.h"
+#include "mr/table/text_form.h"
 
 #define TAIL_BYTES KIB(64)
 
@@ -11,6 +14,8 @@
 static bool is_plain(const struct spec *s, struct bytes head)
 {
     bool wide = head.n > 1 && (head.p[0] >= 0xfe || memchr(head.p, '\0', head.n));
+    if (spec_converts_lines(s) && text_form_encoding(head, true).wide)
+        return false;
     return !compression_detect(head) && !(s->table.syntax && (wide || s->table.encoding));
 }
 
@@ -52,6 +57,9 @@ uint64_t record_end_find(void *source, const struct glob_file *f, uint64_t size)
         is_plain(s, bytes_of(head, n_head)) &&
         volume_read(file, tail, n_tail, size - n_tail) == (int64_t)n_tail)
         end = last_record_end(s, bytes_of(tail, n_tail));
+    /* Empty rows at the end become rows once another one follows. */
+    if (table_from_spreadsheet(&s->table) && padding_may_end(s->table.sep, bytes_of(tail, end)))
+        end = 0;
     g_free(tail);
     volume_file_close(file);
     return end ? size - n_tail + end : 0;

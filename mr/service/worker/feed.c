@@ -11,6 +11,8 @@
 #include "mr/service/binary_file.h"
 #include "mr/service/compressed_split.h"
 #include "mr/service/worker/split.h"
+#include "mr/spec/spec_text.h"
+#include "mr/table/text_form.h"
 
 #define SAMPLE_WHOLE_MAX MIB(16) /* after so many bytes, a sample takes no more whole files */
 #define GATHER_BYTES KIB(64)
@@ -346,7 +348,9 @@ static int detect_format(struct feeder *f, struct volume_file *file, const struc
     head.n = (size_t)k;
     f->read += file ? head.n : 0;
     enum compression found = input_is_detected(spec) ? compression_detect(head) : COMPRESSION_NONE;
-    f->container = !found && !f->compression && container_detect(s->path, head);
+    /* UTF-16 has no newline bytes to cut at, so it stays whole, too. */
+    const bool wide = spec_converts_lines(spec) && text_form_encoding(head, true).wide;
+    f->container = !found && !f->compression && (wide || container_detect(s->path, head));
     if (!found || found == f->compression)
         return 0;
     f->compression = found;

@@ -1,16 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mr/task/builtin/builtin.h"
 
-#include <stdio.h>
 #include <string.h>
-#include <sys/resource.h>
-#include <sys/wait.h>
-#include <unistd.h>
-#include "mr/base/pattern.h"
+#include "mr/base/utf8.h"
+#include "mr/spec/spec_text.h"
 #include "mr/task/builtin/words.h"
 
-#define PATTERN_BYTES GIB(1) /* that compiling and matching may take */
-#define COMPILE_S     2      /* of the processor */
+#define ENCODING_SAMPLE KIB(16) /* of each piece of input */
 
 static int skip_bad_line(const struct map_out *o, int rc, const uint8_t *p, size_t n,
                          struct errmsg *msg)
@@ -79,7 +75,7 @@ static int find_words(struct map_builtin *m, const uint8_t *p, size_t n, const u
     struct bytes words[WORDS_BATCH];
     struct words w;
     int rc = 0;
-    words_init(&w, p, n);
+    words_init(&w, p, n, m->only_ascii);
     for (size_t k; rc == 0 && (k = words_next(&w));) {
         for (size_t i = 0; i < k; i++)
             words[i] = bytes_of(p + w.edges[2 * i], w.edges[2 * i + 1] - w.edges[2 * i]);
@@ -88,16 +84,24 @@ static int find_words(struct map_builtin *m, const uint8_t *p, size_t n, const u
     return rc;
 }
 
+/* may_fold: the text may have capitals beyond ASCII. Their small letters may have other lengths. */
+static int find_folded_words(struct map_builtin *m, const uint8_t *p, size_t n, const uint8_t *end,
+                             bool may_fold, struct errmsg *msg)
+{
+    if (!may_fold || !words_fold_beyond_ascii(bytes_of(p, n), m->folded))
+        return find_words(m, p, n, end, msg);
+    return find_words(m, m->folded->data, m->folded->len, m->folded->data + m->folded->len, msg);
+}
+
 static int feed_words(struct map_builtin *m, uint8_t *p, size_t n, struct errmsg *msg)
 {
     /* What ends a record ends a word, too, if there is anything. */
     size_t step = format_has_mark(&m->format) ? n : m->format.bytes;
     const uint8_t *end = p + n;
+    const bool may_fold = m->cmd->fold && words_fold(p, n) && !m->only_ascii;
     int rc = 0;
-    if (m->cmd->fold)
-        words_fold(p, n);
     for (; p < end && rc == 0; p += step)
-        rc = find_words(m, p, step, end, msg);
+        rc = find_folded_words(m, p, step, end, may_fold, msg);
     return rc;
 }
 
@@ -115,66 +119,11 @@ static int emit_match(struct map_builtin *m, const uint8_t *p, size_t n, struct 
     return map_out_line(m->out, m->scratch->data, m->scratch->len, msg);
 }
 
-/* Lets this process grow by so many bytes from now on. Commands get limits of their own. */
-static void limit_growth(uint64_t bytes)
-{
-    struct rlimit r;
-    unsigned long long pages = 0;
-    FILE *f = fopen("/proc/self/statm", "re");
-    if (f && fscanf(f, "%llu", &pages) == 1 && getrlimit(RLIMIT_AS, &r) == 0) {
-        r.rlim_cur = MIN(r.rlim_max, pages * (uint64_t)sysconf(_SC_PAGESIZE) + bytes);
-        setrlimit(RLIMIT_AS, &r);
-    }
-    if (f)
-        fclose(f);
-}
-
-/* Tries to compile the pattern in a process of its own, for that may take for ever. */
-static bool compiles_in_time(const char *pattern, int flags)
-{
-    pid_t pid = fork();
-    int status = 0;
-    if (pid == 0) {
-        const struct rlimit cpu = {COMPILE_S, COMPILE_S};
-        regex_t re;
-        setrlimit(RLIMIT_CPU, &cpu);
-        _exit(regcomp(&re, pattern, flags) == REG_ESPACE);
-    }
-    return pid > 0 && waitpid(pid, &status, 0) == pid && WIFEXITED(status) &&
-           WEXITSTATUS(status) == 0;
-}
-
-static int compile(struct map_builtin *m, struct errmsg *msg)
-{
-    const char *pattern = m->cmd->pattern;
-    int flags = REG_EXTENDED | (m->cmd->fold ? REG_ICASE : 0);
-    limit_growth(PATTERN_BYTES);
-    if (pattern_cost(pattern) != PATTERN_QUICK && !compiles_in_time(pattern, flags))
-        return errmsg_set(msg, -ERR_CONFIG,
-                          "@grep: the pattern takes too long to compile (it repeats something that "
-                          "may be empty): '%s'",
-                          pattern);
-    if (regcomp(&m->re, pattern, flags))
-        return errmsg_set(msg, -ERR_CONFIG, "@grep: bad pattern '%s'", pattern);
-    m->have_re = true;
-    return 0;
-}
-
-/* 1 or 0, or an error. The newline at p[n] is taken away for the moment: regexec wants a string,
- * even with a length. */
+/* 1 or 0, or an error. */
 static int line_matches(struct map_builtin *m, uint8_t *p, size_t n, struct errmsg *msg)
 {
-    if (!m->have_re)
-        return literals_in(&m->literals, bytes_of(p, n));
-    regmatch_t at = {.rm_so = 0, .rm_eo = (regoff_t)n};
-    uint8_t mark = p[n];
-    p[n] = '\0';
-    int rc = regexec(&m->re, (const char *)p, 1, &at, REG_STARTEND);
-    p[n] = mark;
-    if (rc != 0 && rc != REG_NOMATCH)
-        return errmsg_set(msg, -ERR_NO_MEMORY,
-                          "@grep: matching takes too much memory (use grep -E as a command)");
-    return rc == 0;
+    return m->literals.all ? literals_in(&m->literals, bytes_of(p, n))
+                           : matcher_matches(&m->matcher, p, n, msg);
 }
 
 /* A match has all literals, so only lines with one are looked at. */
@@ -216,35 +165,79 @@ static int feed_identity(struct map_builtin *m, const uint8_t *p, size_t n, stru
     return rc;
 }
 
-int map_builtin_init(struct map_builtin *m, const struct spec_command *cmd, struct map_out *out,
+static bool depends_on_encoding(const struct spec_command *c)
+{
+    if (c->builtin != BUILTIN_GREP)
+        return c->builtin == BUILTIN_WORDS;
+    return !g_str_is_ascii(c->pattern) && g_utf8_validate(c->pattern, -1, NULL);
+}
+
+/* Any log may have some garbage, so this is no error. A file in another encoding shows it in a sample. */
+static void check_encoding(struct map_builtin *m, const uint8_t *p, size_t n)
+{
+    const uint8_t *sample_end = p + MIN(n, ENCODING_SAMPLE), *bad = utf8_skip_valid(p, sample_end);
+    gunichar c;
+    if (bad == sample_end || utf8_decode(bad, p + n, &c))
+        return;
+    m->expects_utf8 = false;
+    remarks_add(m->remarks, REMARK_WARNING, "encoding",
+                "%s is not all UTF-8, so its letters beyond ASCII may be missed (write for "
+                "example encoding: windows-1252, or confirm with encoding: bytes)",
+                m->path);
+}
+
+/* A progress bar in a log has such CRs, too, so they are not taken for line ends. */
+static void check_line_ends(struct map_builtin *m, const uint8_t *p, size_t n)
+{
+    m->expects_newlines = false;
+    if (n > 2 && format_first(&m->format, p, n) == n - 1 && memchr(p, '\r', n - 3))
+        remarks_add(m->remarks, REMARK_WARNING, "returns",
+                    "%s seems to end its lines with CR alone, but @grep reads it as one line "
+                    "(write encoding: bytes)",
+                    m->path);
+}
+
+int map_builtin_init(struct map_builtin *m, const struct spec *s, struct map_out *out,
                      struct errmsg *msg)
 {
-    *m = (struct map_builtin){.cmd = cmd, .out = out, .path = "", .line = 1};
+    const struct spec_command *cmd = &s->map;
+    *m = (struct map_builtin){.cmd = cmd, .out = out, .format = s->format, .path = "", .line = 1};
     m->scratch = g_byte_array_new();
+    m->folded = g_byte_array_new();
+    m->only_ascii = s->old_rules;
+    m->converts_lines = spec_converts_lines(s);
+    m->expects_utf8 = !m->only_ascii && !s->table.encoding && format_has_mark(&s->format) &&
+                      depends_on_encoding(cmd);
     if (cmd->builtin != BUILTIN_GREP)
         return 0;
     literals_init(&m->literals, cmd->fold ? "" : cmd->pattern);
-    return m->literals.all ? 0 : compile(m, msg);
+    return m->literals.all ? 0 : matcher_init(&m->matcher, cmd->pattern, cmd->fold, m->only_ascii, msg);
 }
 
 void map_builtin_finish(struct map_builtin *m)
 {
-    if (m->have_re)
-        regfree(&m->re);
+    matcher_finish(&m->matcher);
     literals_finish(&m->literals);
     if (m->scratch)
         g_byte_array_unref(m->scratch);
+    if (m->folded)
+        g_byte_array_unref(m->folded);
     *m = (struct map_builtin){0};
 }
 
 void map_builtin_segment(struct map_builtin *m, const char *path)
 {
     m->path = path;
+    m->expects_newlines = m->cmd->builtin == BUILTIN_GREP && m->converts_lines;
     m->line = 1;
 }
 
 int map_builtin_feed(struct map_builtin *m, uint8_t *p, size_t n, struct errmsg *msg)
 {
+    if (m->expects_utf8 && n)
+        check_encoding(m, p, n);
+    if (m->expects_newlines && n)
+        check_line_ends(m, p, n);
     if (m->cmd->builtin == BUILTIN_WORDS)
         return feed_words(m, p, n, msg);
     if (m->cmd->builtin == BUILTIN_GREP)

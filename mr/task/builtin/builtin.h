@@ -2,16 +2,16 @@
 /*
  * builtin.h - the maps that need no process: @words @grep @identity.
  *
- *   @words [-i]            each maximal run of A-Za-z: word TAB 1, the lines of
- *                          `tr -cs 'A-Za-z' '\n'`; -i folds to lower case
+ *   @words [-i]            for each word (words.h): word TAB 1; -i folds to lower case
  *   @grep [-n][-i][-v] RE  lines that (do not, -v) match an extended regular expression; -n writes
  *                          path:number:line
  *   @identity              lines as they are
  */
 #pragma once
 
-#include <regex.h>
 #include "mr/base/literals.h"
+#include "mr/base/remarks.h"
+#include "mr/task/builtin/matcher.h"
 #include "mr/task/sort/sort_key.h"
 #include "mr/task/io/outbuf.h"
 #include "mr/task/process/skipper.h"
@@ -32,17 +32,21 @@ NODISCARD int map_out_record(struct map_out *o, const struct record *r, struct e
 struct map_builtin {
     const struct spec_command *cmd;
     struct map_out *out;
-    bool have_re;
-    regex_t re;
+    struct remarks *remarks; /* optional */
+    bool only_ascii;         /* other bytes are no characters */
+    bool expects_utf8;       /* other text gets a warning */
+    bool converts_lines;     /* spec_converts_lines */
+    bool expects_newlines;   /* the first lines of the segment are still to be checked for them */
+    struct matcher matcher;
     struct literals literals; /* of the pattern */
     struct format format;     /* of the input */
     const char *path;
     uint64_t line; /* number of the next line in this segment */
-    GByteArray *scratch;
+    GByteArray *scratch, *folded;
 };
 
-NODISCARD int map_builtin_init(struct map_builtin *m, const struct spec_command *cmd,
-                               struct map_out *out, struct errmsg *msg);
+NODISCARD int map_builtin_init(struct map_builtin *m, const struct spec *s, struct map_out *out,
+                               struct errmsg *msg);
 void map_builtin_finish(struct map_builtin *m);
 void map_builtin_segment(struct map_builtin *m, const char *path); /* borrowed */
 /* Whole lines. They may be changed in place. */

@@ -4,6 +4,7 @@
 
 #include <string.h>
 #include <unistd.h>
+#include "mr/spec/spec_text.h"
 #include "mr/table/reader.h"
 #include "mr/task/io/input.h"
 
@@ -140,6 +141,14 @@ static bool names_are_lost(const struct task *t)
            !t->headings.names[JOIN_LEFT];
 }
 
+void task_warn_of_guards(struct task *t, const struct outbuf *result)
+{
+    if (result->guards)
+        remarks_add(&t->remarks, REMARK_WARNING, "formulas",
+                    "some fields got an apostrophe, so that spreadsheets do not run them as "
+                    "formulas (for exact values, as a database needs, write out-formulas: yes)");
+}
+
 int task_write_header(struct task *t)
 {
     struct enc row CLEANUP(enc_finish) = {0};
@@ -167,9 +176,12 @@ int task_write_header(struct task *t)
         return rc;
     outbuf_init(&out, t->out, row.n + 2);
     out.format = t->spec->records;
+    out.guards_formulas = spec_guards_formulas(t->spec);
     outbuf_record(&out, &(struct record){.key = enc_view(&row)}, t->spec->sep);
     t->header_bytes = out.n;
     int no = outbuf_flush(&out);
+    t->header_bytes += out.guards;
+    task_warn_of_guards(t, &out);
     outbuf_finish(&out);
     return no ? errmsg_set(&t->msg, -ERR_IO, "output: %s", strerror(no)) : 0;
 }

@@ -203,6 +203,7 @@ static size_t keep_own(struct input *in, uint8_t *p, size_t n)
         return n;
     if (in->rest) {
         in->complete = nl != NULL;
+        padding_scan_feed(&in->beyond, bytes_of(p + line, n - line));
         return line;
     }
     in->skipping = !nl;
@@ -228,13 +229,26 @@ int input_discard(struct input *in)
     return MIN(rc, 0);
 }
 
+/* Only the task can do this for a compressed file. The worker sends enough for far more rows than a spreadsheet has. */
+static int scan_beyond(struct input *in, uint8_t *p)
+{
+    size_t n;
+    int rc = in->complete && !in->skipping && table_from_spreadsheet(&in->t->spec->table);
+    while (rc > 0 && !in->beyond.other && (rc = decompress(in, p, &n)) > 0)
+        padding_scan_feed(&in->beyond, bytes_of(p, n));
+    in->beyond.other |= in->cut;
+    return MIN(rc, 0);
+}
+
 static int end_text(struct input *in, uint8_t *p, size_t *ret_n)
 {
     if (in->rest && !in->complete && in->cut)
         return errmsg_set(&in->t->msg, -ERR_TOO_BIG,
                           "%s has a line that is too long to split the file (set a larger split)",
                           in->path);
-    int rc = input_discard(in);
+    int rc = scan_beyond(in, p);
+    if (rc == 0)
+        rc = input_discard(in);
     /* A table may have other line ends, and its reader ends the last line. */
     if (rc < 0 || !in->open_line || in->held || !format_has_mark(&in->t->format) ||
         in->t->spec->table.syntax)
@@ -360,6 +374,7 @@ void input_begin(struct input *in, const char *path, uint64_t offset)
     *in = (struct input){
         .t = in->t, .packed = in->packed, .piece = in->piece, .path = path, .skipping = offset > 0};
     in->unexamined = !offset && input_is_examined(in->t->spec);
+    in->beyond.sep = in->t->spec->table.sep;
     in->t->place = path;
     in->t->first = offset ? PLACE_UNKNOWN : 0;
     in->compression = s.compression;

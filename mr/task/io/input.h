@@ -18,6 +18,7 @@
 
 #include "mr/base/binary.h"
 #include "mr/base/expansion.h"
+#include "mr/table/padding.h"
 #include "mr/task/task.h"
 #include "mr/task/io/decompress.h"
 
@@ -29,6 +30,8 @@ struct input {
     enum compression detected; /* of the next segment, by the worker; or none */
     struct enc file_head; /* the frame TASK_HEAD, from the first input_next to input_read_head */
     uint8_t *piece;       /* the buffer of input_next */
+    struct padding_scan
+        beyond; /* of the file after our text; at the end, `other` tells whether a row follows */
     /* Its beginning is read ahead, to see whether it is text: */
     bool unexamined;
     const struct container *container; /* NULL: it is */

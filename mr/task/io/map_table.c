@@ -59,6 +59,8 @@ static int feed(struct map_table *t, int more, struct bytes b)
     t->bytes_in += more ? b.n : 0;
     int rc = more ? table_feed(t->reader, b, &task->msg) : table_flush(t->reader, &task->msg);
     if (rc == 0 && !more) {
+        if (t->input->beyond.other)
+            table_row_follows(t->reader);
         rc = table_end(t->reader, &task->msg);
         rc = task->sample && rc == -ERR_FORMAT ? 0 : rc;
     }

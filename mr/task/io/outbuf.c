@@ -3,6 +3,7 @@
 
 #include <string.h>
 #include "cluster/base/fd.h"
+#include "mr/base/formula.h"
 
 void outbuf_init(struct outbuf *o, int fd, size_t cap)
 {
@@ -29,9 +30,14 @@ static void write_out(struct outbuf *o, const uint8_t *p, size_t n)
         o->error = -fd_write_all(o->fd, bytes_of(p, n));
 }
 
+/* Guards are added here, so that records are sorted and partitioned by their true values. */
 static void empty(struct outbuf *o)
 {
-    write_out(o, o->p, o->n);
+    g_autoptr(GByteArray) guarded = o->guards_formulas ? g_byte_array_new() : NULL;
+    const size_t guards =
+        guarded ? formula_guard_records(o->format.sep, bytes_of(o->p, o->n), guarded) : 0;
+    write_out(o, guards ? guarded->data : o->p, o->n + guards);
+    o->guards += guards;
     o->n = 0;
 }
 
@@ -59,10 +65,21 @@ static uint8_t *copy(uint8_t *to, struct bytes b)
     return b.n ? mempcpy(to, b.p, b.n) : to;
 }
 
+/* Guards need whole records in the buffer. False: the record may be written in pieces. */
+static bool make_room(struct outbuf *o, size_t n)
+{
+    if (!o->guards_formulas)
+        return false;
+    empty(o);
+    outbuf_reserve(o, n);
+    return true;
+}
+
 void outbuf_record(struct outbuf *o, const struct record *r, char sep)
 {
+    const size_t most = r->key.n + r->value.n + 2;
     o->lines++;
-    if (o->n + r->key.n + r->value.n + 2 <= o->cap) {
+    if (o->n + most <= o->cap || make_room(o, most)) {
         uint8_t *to = copy(o->p + o->n, r->key);
         *to = (uint8_t)sep;
         to = r->has_value ? copy(to + 1, r->value) : to;

@@ -16,6 +16,8 @@ struct outbuf {
     size_t n, cap;
     uint8_t *p;
     uint64_t lines;
+    bool guards_formulas; /* in CSV (mr/base/formula.h) */
+    uint64_t guards;      /* that were written */
 };
 
 void outbuf_init(struct outbuf *o, int fd, size_t cap);
