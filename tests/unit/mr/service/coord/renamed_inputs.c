@@ -183,6 +183,36 @@ TEST(a_copy_replaces_only_one_of_equal_files_and_prefers_its_name)
     rig_end(&b.g);
 }
 
+TEST(a_compressed_file_replaces_its_original_only_if_it_has_its_contents)
+{
+    static const char *const names[] = {"a", "b", "c", "d", "e"};
+    begin();
+    for (unsigned i = 0; i < ARRAY_LEN(names); i++)
+        batch_save(&b, names[i], i == 4 ? "" : names[i]);
+    run();
+    for (unsigned i = 0; i < ARRAY_LEN(names); i++)
+        batch_save(&b, names[i], NULL);
+    rig_mkdir(&b.g, "/in/old");
+    save_compressed("/in/a.gz", "a");
+    save_compressed("/in/b.gz", "x");
+    batch_save(&b, "c.gz", "no gzip\n");
+    save_compressed("/in/old/d.gz", "d");
+    save_compressed("/in/e.gz", "");
+    resume("a.gz a\nb b\nb.gz x\nc c\nc.gz no gzip\ne.gz\nold/d.gz d\n");
+    rig_end(&b.g);
+}
+
+TEST(a_file_that_expands_without_end_is_read_only_to_the_known_size)
+{
+    g_autofree char *text = g_strnfill(MIB(64), '\n');
+    begin_with_a();
+    batch_save(&b, "a", NULL);
+    save_members("/in/a.zst", bytes_str(text), 8000); /* 500 GiB */
+    batch_flag(&b, "bad-a.zst", true);
+    resume("a one\n");
+    rig_end(&b.g);
+}
+
 static void expect_refusal(void)
 {
     batch_resume(&b, "failed");
@@ -203,6 +233,28 @@ TEST(a_deleted_compressed_file_cannot_be_compared_and_the_advice_works)
     assert_string_equal(rig_read(&b.g, "/www/res/a.gz"), "a.gz one\n");
     move("a.zst", "b");
     resume("a.gz one\nb two\n");
+    rig_end(&b.g);
+}
+
+TEST(the_old_rules_judge_by_names_and_their_items_have_no_digest)
+{
+    begin();
+    fake_level(b.g.cluster, LEVEL_OLDEST);
+    batch_save(&b, "a", "one\n");
+    batch_save(&b, "c", "three\n");
+    run();
+    copy_and_remove("c", "c.gz", "other\n");
+    resume("a one\nc.gz other\n");
+    fake_level(b.g.cluster, LEVEL_11);
+    batch_save(&b, "b", "two\n");
+    resume("a one\nb two\nc.gz other\n");
+    save_compressed("/in/a.gz", "one\n");
+    save_compressed("/in/b.gz", "two\n");
+    batch_save(&b, "a", NULL);
+    batch_save(&b, "b", NULL);
+    expect_refusal();
+    batch_save(&b, "a.gz", NULL);
+    resume("a one\nb.gz two\nc.gz other\n");
     rig_end(&b.g);
 }
 
