@@ -18,6 +18,7 @@
 #include "mr/task/process/sandbox.h"
 #include "mr/task/process/scratch.h"
 #include "mr/task/process/fork_server.h"
+#include "mr/task/task_digest.h"
 
 #define BUDGET_DEFAULT MIB(96)
 #define BUDGET_ROWS    MIB(256)
@@ -27,7 +28,7 @@ struct arguments {
     gint partitions, stage, legacy_tables, shm;
     gint64 uid, gid, budget;
     gboolean raw, side_files, user_code, sample, local, headings, candidates, rank, new_rules;
-    bool map, start, check;
+    bool map, start, check, digest;
 };
 
 static int parse_arguments(int argc, char **argv, struct arguments *a)
@@ -60,7 +61,7 @@ static int parse_arguments(int argc, char **argv, struct arguments *a)
         {"version", 0, 0, G_OPTION_ARG_NONE, &version, "print the version and exit", NULL},
         {NULL},
     };
-    GOptionContext *o = g_option_context_new("map|reduce|check|start - one attempt of a task");
+    GOptionContext *o = g_option_context_new("map|reduce|check|digest|start - one attempt of a task");
     GError *err = NULL;
     g_option_context_add_main_entries(o, entries, NULL);
     bool ok = command_line_parse(o, &argc, &argv, &err);
@@ -77,7 +78,8 @@ static int parse_arguments(int argc, char **argv, struct arguments *a)
     a->start = argc == 2 && strcmp(argv[1], "start") == 0;
     a->map = argc == 2 && strcmp(argv[1], "map") == 0;
     a->check = argc == 2 && strcmp(argv[1], "check") == 0;
-    if (argc != 2 || (!a->start && !a->map && !a->check && strcmp(argv[1], "reduce") != 0) ||
+    a->digest = argc == 2 && strcmp(argv[1], "digest") == 0;
+    if (argc != 2 || (!a->start && !a->map && !a->check && !a->digest && strcmp(argv[1], "reduce") != 0) ||
         a->partitions < 0 || a->partitions > PARTITIONS_MAX) {
         fprintf(stderr, "raftfs-task: this program is started by raftfsd, not by hand\n");
         return -ERR_CONFIG;
@@ -253,6 +255,8 @@ static int task_run(struct task *t, const struct arguments *a, const struct sand
     int rc = a->shm ? map_shm(t, a->shm) : 0;
     if (rc == 0)
         rc = enter_sandbox(t, a, s);
+    if (rc == 0 && a->digest)
+        return task_digest(&t->msg);
     if (rc == 0)
         rc = read_spec(t, a);
     if (rc == 0) /* the rest is for hash tables, input and the merging of runs */
