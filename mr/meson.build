@@ -44,6 +44,8 @@ mr_task_lib = static_library('mr_task',
   'task/builtin/aggregate.c', 'task/builtin/builtin.c', 'task/sort/collect.c', 'task/sort/combine.c',
   'task/sort/combine_command.c', 'task/process/command.c', 'task/builtin/decimal.c', 'task/io/decompress.c',
   'task/process/overrun.c', 'task/process/pipe_guard.c',
+  'task/confine/confine.c', 'task/confine/keyrings.c', 'task/confine/mount_fd.c', 'task/confine/namespaces.c',
+  'task/confine/question.c', 'task/confine/raftfs_mounts.c', 'task/confine/root.c', 'task/confine/view.c',
   'task/process/fork_server.c', 'task/builtin/join.c', 'task/io/lines.c', 'task/sort/merge.c', 'task/io/outbuf.c',
   'task/process/plain_command.c', 'task/process/reaper.c', 'task/builtin/reducer.c', 'task/process/sandbox.c', 'task/process/scratch.c',
   'task/sort/short_sums.c', 'task/sort/sort.c', 'task/sort/sort_fields.c', 'task/sort/sort_key.c', 'task/sort/spill_scan.c', 'task/builtin/top.c',
@@ -111,15 +113,17 @@ mr_lib = static_library('mr',
   'service/worker/feed_grown.c', 'service/worker/feed_table.c',
   'service/worker/small_inputs.c',
   'service/worker/tree_stamp.c',
+  'service/worker/ask.c', 'service/worker/cluster_mounts.c', 'service/worker/confinement.c', 'service/worker/confiner.c',
+  'service/worker/job_network.c', 'service/worker/open_dir.c', 'service/worker/shown_paths.c',
   'service/worker/hand_over.c', 'service/worker/input_shm.c', 'service/worker/output.c',
   'service/worker/process.c', 'service/worker/range_bounds.c', 'service/worker/shuffle.c',
   'service/worker/side_input_cache.c', 'service/worker/split.c', 'service/worker/stderr_log.c',
   'service/worker/store_skipped.c', 'service/worker/worker.c',
   include_directories: root,
   implicit_include_directories: false,
-  dependencies: [mr_base_dep, activity_dep, isal, zstd, threads])
+  dependencies: [mr_base_dep, activity_dep, isal, zstd, libmount, threads])
 # A program that links it brings the volume and the client: the real ones, or a test's.
 mr_dep = declare_dependency(
   link_with: mr_lib,
   include_directories: root,
-  dependencies: [mr_base_dep, activity_dep, isal, zstd, threads])
+  dependencies: [mr_base_dep, activity_dep, isal, zstd, libmount, threads])

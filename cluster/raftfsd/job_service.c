@@ -28,6 +28,7 @@ struct fetch {
 };
 
 struct job_service {
+    char **secrets;
     struct host *host;
     struct node *node;
     struct local_reader *near;
@@ -316,6 +317,7 @@ void job_service_stop(struct job_service *s)
         fetch_free(f);
     pthread_cond_destroy(&s->changed);
     pthread_mutex_destroy(&s->lock);
+    g_strfreev(s->secrets);
     g_free(s);
 }
 
@@ -328,6 +330,21 @@ static int start_threads(struct job_service *s, struct errmsg *msg)
     return 0;
 }
 
+/* Beside the node's key lie those of the CA and of clients, and beside a private store's data its sockets. */
+static char **list_secrets(const struct daemon_conf *conf)
+{
+    g_autofree char *dir = g_path_get_dirname(conf->key ? conf->key : conf->data);
+    const char *const paths[] = {conf->data, dir, conf->key};
+    GPtrArray *secrets = g_ptr_array_new();
+    for (size_t i = 0; i < ARRAY_LEN(paths) && paths[i]; i++) {
+        char real[PATH_MAX];
+        if (realpath(paths[i], real) && strcmp(real, "/") != 0)
+            g_ptr_array_add(secrets, g_strdup(real));
+    }
+    g_ptr_array_add(secrets, NULL);
+    return (char **)g_ptr_array_free(secrets, FALSE);
+}
+
 int job_service_start(const struct daemon_conf *conf, const char *conf_path, struct host *host,
                       struct node *node, struct activity *activity, struct job_service **ret,
                       struct errmsg *msg)
@@ -335,6 +352,7 @@ int job_service_start(const struct daemon_conf *conf, const char *conf_path, str
     struct job_service *s = g_new0(struct job_service, 1);
     char *task = find_task();
     char *data = g_build_filename(conf->data, "mr", NULL);
+    s->secrets = list_secrets(conf);
     struct mr_service_options o = {.conf = conf_path,
                                    .node = conf->node,
                                    .near = local_reader_create(host, node),
@@ -344,6 +362,9 @@ int job_service_start(const struct daemon_conf *conf, const char *conf_path, str
                                    .job_user = conf->job_user,
                                    .min_uid = conf->job_min_uid,
                                    .task_path = task,
+                                   .cluster = conf->cluster,
+                                   .private_store = !conf->ca,
+                                   .secrets = (const char *const *)s->secrets,
                                    .log = on_log,
                                    .drained = is_drained,
                                    .policy = get_policy,

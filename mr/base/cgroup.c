@@ -113,14 +113,15 @@ static bool has_started(pid_t child, int from)
 
 /* As fork(2), but the kernel starts the child in the group. Some kernels, 6.1 among them, kill that
  * child before it runs if our own group was ever killed: that is a failure, too. */
-static pid_t clone_into(const char *group)
+static pid_t clone_into(const char *group, int namespaces)
 {
     int started[2];
     if (pipe2(started, O_CLOEXEC) < 0)
         return -1;
     int fd = open(group, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    struct clone_args a = {
-        .flags = CLONE_INTO_CGROUP, .exit_signal = SIGCHLD, .cgroup = (unsigned)fd};
+    struct clone_args a = {.flags = CLONE_INTO_CGROUP | (unsigned)namespaces,
+                           .exit_signal = SIGCHLD,
+                           .cgroup = (unsigned)fd};
     pid_t pid = fd < 0 ? -1 : (pid_t)syscall(SYS_clone3, &a, sizeof a);
     if (pid == 0)
         (void)!write(started[1], "", 1);
@@ -135,12 +136,13 @@ static pid_t clone_into(const char *group)
 
 /* A child that moves to the group by itself takes some 10 ms, until the kernel has seen all other
  * processes pass. So that comes second. */
-pid_t cgroup_fork(const char *group)
+pid_t cgroup_fork(const char *group, int namespaces)
 {
-    pid_t pid = group ? clone_into(group) : -1;
+    pid_t pid = group ? clone_into(group, namespaces) : -1;
     if (pid >= 0)
         return pid;
-    pid = fork();
+    pid = namespaces ? (pid_t)syscall(SYS_clone, (long)(namespaces | SIGCHLD), 0L, 0L, 0L, 0L)
+                     : fork();
     if (pid == 0 && group)
         write_control(group, "cgroup.procs", '0');
     return pid;

@@ -19,8 +19,8 @@ char *cgroup_begin(const char *note);
 char *cgroup_make(const char *all, const char *name);
 
 /* fork(2), but the child is in the group when this returns there; beside it if that is refused. Not
- * with threads. */
-pid_t cgroup_fork(const char *group);
+ * with threads. namespaces: CLONE_NEW flags for the child. */
+pid_t cgroup_fork(const char *group, int namespaces);
 
 void cgroup_kill(const char *group);
 /* Kills all that is in it, removes it, and frees the path. */

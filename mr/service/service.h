@@ -34,6 +34,11 @@ struct mr_service_options {
     const char *job_user;      /* runs root's jobs; NULL: "nobody" */
     unsigned min_uid; /* users below, but for root, run no jobs here if we are root; 0: all may */
     const char *task_path; /* the raftfs-task program */
+    uint64_t cluster;      /* whose mounts confined commands see; 0: none */
+    bool private_store;    /* The jobs of our own user are not confined. */
+    /* Files and directories that are hidden from confined commands: without symbolic links, ended by NULL,
+     * and borrowed; or NULL. */
+    const char *const *secrets;
     void (*log)(void *ctx, enum log_level level,
                 const char *text); /* from any thread; may be NULL */
     /* Tests: how a section is fetched from another node. NULL: client_ask_node. 0 and a reply body
@@ -75,6 +80,14 @@ struct mr_figures {
     bool no_volume;   /* the cluster has no file system yet, and so no jobs */
 };
 void mr_service_get_figures(const struct mr_service *s, struct mr_figures *ret);
+/* Whether this node can confine commands, as its start has found out. */
+enum mr_confinement {
+    MR_CONFINES,
+    MR_IN_CONTAINER,   /* It is root, but may not make mounts. Commands see all that it sees. */
+    MR_CANNOT_CONFINE, /* Commands fail, unless `job-access` is `all`. */
+};
+/* *ret_cause lives as long as s, and explains the last two. Any thread. */
+enum mr_confinement mr_service_confinement(const struct mr_service *s, const char **ret_cause);
 /* The result of an incremental job. */
 struct mr_result {
     char job[128];

@@ -19,6 +19,7 @@ struct door {
 };
 
 struct worker;
+struct confiner;
 struct coord;
 
 struct mr_service {
@@ -33,6 +34,7 @@ struct mr_service {
     _Atomic bool no_volume; /* as the last attempt found */
     _Atomic bool stopping;
     struct worker *worker;
+    struct confiner *confiner; /* the worker's */
     pthread_mutex_t lead_lock;
     struct coord *coord;                /* under lead_lock */
     _Atomic unsigned n_running, n_jobs; /* struct mr_figures */

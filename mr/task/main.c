@@ -12,11 +12,11 @@
 #include <unistd.h>
 #include "cluster/base/text/command_line.h"
 #include "cluster/base/version.h"
+#include "mr/task/confine/confine.h"
+#include "mr/task/confine/question.h"
 #include "mr/task/process/command.h"
 #include "mr/task/process/native_proxy.h"
-#include "mr/task/process/reaper.h"
 #include "mr/task/process/sandbox.h"
-#include "mr/task/process/scratch.h"
 #include "mr/task/process/fork_server.h"
 #include "mr/task/task_digest.h"
 
@@ -24,7 +24,8 @@
 #define BUDGET_ROWS    MIB(256)
 
 struct arguments {
-    char *spec_file, **groups, *directory, *cgroup;
+    char *spec_file, **groups, *directory, *cgroup, *question;
+    struct confinement confinement;
     gint partitions, stage, legacy_tables, shm;
     gint64 uid, gid, budget;
     gboolean raw, side_files, user_code, sample, local, headings, candidates, rank, new_rules;
@@ -34,6 +35,7 @@ struct arguments {
 static int parse_arguments(int argc, char **argv, struct arguments *a)
 {
     gboolean version = FALSE;
+    struct confinement *c = &a->confinement;
     const GOptionEntry entries[] = {
         {"partitions", 0, 0, G_OPTION_ARG_INT, &a->partitions, "partitions; 0: map-only", "N"},
         {"stage", 0, 0, G_OPTION_ARG_INT, &a->stage, "stage of the job, from 0", "N"},
@@ -42,6 +44,13 @@ static int parse_arguments(int argc, char **argv, struct arguments *a)
         {"groups", 0, 0, G_OPTION_ARG_FILENAME_ARRAY, &a->groups, "other groups", "N,N"},
         {"directory", 0, 0, G_OPTION_ARG_FILENAME, &a->directory, "scratch directory", "DIR"},
         {"cgroup", 0, 0, G_OPTION_ARG_FILENAME, &a->cgroup, "control group to run in", "DIR"},
+        {"confine", 0, 0, G_OPTION_ARG_NONE, &c->is_on, "give it a root of its own", NULL},
+        {"show", 0, 0, G_OPTION_ARG_FILENAME_ARRAY, &c->read_only, "in that root", "PATH"},
+        {"show-writable", 0, 0, G_OPTION_ARG_FILENAME_ARRAY, &c->writable, "likewise", "PATH"},
+        {"cover", 0, 0, G_OPTION_ARG_FILENAME_ARRAY, &c->covered, "hide it there", "PATH"},
+        {"network", 0, 0, G_OPTION_ARG_INT, &c->network, "network namespace to join", "FD"},
+        {"shm-bytes", 0, 0, G_OPTION_ARG_INT64, &c->shm_bytes, "size of its /dev/shm", "BYTES"},
+        {"ask", 0, 0, G_OPTION_ARG_FILENAME, &a->question, "only answer a worker", "QUESTION"},
         {"budget", 0, 0, G_OPTION_ARG_INT64, &a->budget, "memory for collecting", "BYTES"},
         {"spec", 0, 0, G_OPTION_ARG_FILENAME, &a->spec_file, "read the spec from a file", "FILE"},
         {"side-files", 0, 0, G_OPTION_ARG_NONE, &a->side_files,
@@ -75,6 +84,8 @@ static int parse_arguments(int argc, char **argv, struct arguments *a)
         g_error_free(err);
         return -ERR_CONFIG;
     }
+    if (a->question)
+        return 0;
     a->start = argc == 2 && strcmp(argv[1], "start") == 0;
     a->map = argc == 2 && strcmp(argv[1], "map") == 0;
     a->check = argc == 2 && strcmp(argv[1], "check") == 0;
@@ -103,16 +114,16 @@ static struct sandbox sandbox_of(const struct arguments *a)
     return s;
 }
 
-/* Returns what scratch_open_way does. Built-ins use only relative paths, and save the namespace. */
-static int open_directory(struct arguments *a, const struct sandbox *s)
+/* The task's directory without symbolic links; NULL for built-ins, which use only relative paths. */
+static const char *needed_path(struct arguments *a)
 {
     bool needs_path = a->directory && (a->user_code || a->side_files);
     char *real = needs_path ? realpath(a->directory, NULL) : NULL;
-    if (!real)
-        return -1;
-    g_free(a->directory);
-    a->directory = real;
-    return s->change_identity ? scratch_open_way(real, s) : -1;
+    if (real) {
+        g_free(a->directory);
+        a->directory = real;
+    }
+    return real;
 }
 
 static int enter_sandbox(struct task *t, const struct arguments *a, const struct sandbox *s)
@@ -122,6 +133,8 @@ static int enter_sandbox(struct task *t, const struct arguments *a, const struct
         rc = errmsg_set(&t->msg, -ERR_IO, "scratch directory: %s", strerror(errno));
     if (rc == 0)
         rc = sandbox_enter(s, &t->msg);
+    if (rc == 0)
+        rc = confine_complete(&t->msg);
     if (rc < 0)
         return rc;
     /* A path that the job's user cannot walk is no use in TMPDIR. */
@@ -289,7 +302,10 @@ int main(int argc, char **argv)
     if (a.start && (!fork_server_run(&argc, &argv) || parse_arguments(argc, argv, &a) < 0))
         return 0;
     const struct sandbox sandbox = sandbox_of(&a);
-    int no = reaper_start(a.cgroup, open_directory(&a, &sandbox));
+    if (a.question)
+        question_answer(a.question, a.directory, &a.confinement, &sandbox);
+    struct errmsg why;
+    int rc = confine_start(&a.confinement, needed_path(&a), a.cgroup, &sandbox, &why);
     signal(SIGPIPE, SIG_IGN);
     struct task t = {
         .partitions = (uint32_t)a.partitions,
@@ -303,7 +319,7 @@ int main(int argc, char **argv)
         .out = TASK_OUT,
         .exit_code = -1,
     };
-    int rc = no < 0 ? errmsg_set(&t.msg, -ERR_FAILED, "fork: %s", strerror(-no)) : task_run(&t, &a, &sandbox);
+    rc = rc < 0 ? errmsg_set(&t.msg, rc, "%s", why.text) : task_run(&t, &a, &sandbox);
     task_report(&t, rc);
     if (rc < 0 && t.raw)
         fprintf(stderr, "raftfs-task: %s\n", t.msg.text);

@@ -29,6 +29,8 @@ enum { TASK_IN = 0, TASK_OUT = 1, TASK_ERR = 2, TASK_STATUS = 3, TASK_FILE = 4 }
 
 /* In the task's directory, if it is there: $MR_OUT for commands. */
 #define TASK_OUT_DIR ".mr-out"
+/* In the directory of a confined task: its /tmp and /var/tmp. */
+#define TASK_TMP_DIR ".mr-tmp"
 /* With `each`, the task renames that to this from time to time, and sends TASK_BATCH. The worker stores
  * the files, and removes the directory. */
 #define TASK_BATCH_DIR ".mr-batch"
@@ -140,4 +142,16 @@ struct start_head {
 };
 #define START_SOCKET  0
 #define START_FDS_LOW 6 /* are open in that process, so the i-th received one is above i */
-#define START_FDS_MAX (TASK_FILE + 1 + TASK_MAP_FILES_MAX)
+#define START_FDS_MAX (TASK_FILE + 1 + TASK_MAP_FILES_MAX + 1) /* the last is for --network */
+
+/* With --ask=QUESTION, the process is no task. It sends one struct task_answer on fd 0, a socket. */
+#define TASK_ASK_MOUNTS  "mounts"  /* May it make mounts? Else -ERR_DENIED. */
+#define TASK_ASK_CONFINE "confine" /* Can a task with these arguments be confined? */
+#define TASK_ASK_CLUSTER "cluster" /* What is mounted at --directory? The text begins "cluster ID". */
+/* For a new network namespace. With the answer come that, its /proc/net/snmp, and its snmp6 if it has one. */
+#define TASK_ASK_NETWORK    "network"
+#define TASK_ANSWER_FDS_MAX 3
+struct task_answer {
+    int32_t rc;
+    struct errmsg text;
+};

@@ -44,7 +44,7 @@ mv new installed/raftfs
 crash "$T/mnt"
 
 say "restarts are counted"
-same "$(xargs <mnt/.raftfs/restarts)" "server $(server_of $holder) upgrades 1 crashes 2" ".raftfs/restarts"
+same "$(grep -v ^cluster mnt/.raftfs/restarts | xargs)" "server $(server_of $holder) upgrades 1 crashes 2" ".raftfs/restarts"
 curl -s "http://127.0.0.1:$port/metrics" >metrics
 grep -qx 'raftfs_mount_restarts_total{cause="upgrade"} 1' metrics &&
     grep -qx 'raftfs_mount_restarts_total{cause="crash"} 2' metrics || fail "$(grep restarts metrics)"

@@ -6,11 +6,14 @@
 . "$(dirname "$0")/lib.sh"
 need_fuse
 cluster_start 1
+await_level cluster
 cluster_mount "$T/a" || fail "mount a"
 cluster_mount "$T/b" || fail "mount b"
 echo text >a/in
 printf '#!/bin/sh\ncat\n' >a/cat.sh
 chmod 755 a/cat.sh
+printf 'input: /in\nmap: %s/b/cat.sh\n' "$T" >a/jobs/first.job # A mount that has never answered is not shown.
+grep -q ^done a/jobs/first/wait || fail "$(cat a/jobs/first/error)"
 raftfs=$(server_pid "$T/b") || fail "no raftfs"
 kill_at_end "$raftfs" # however this ends, it does not stay stopped
 kill -STOP "$raftfs"

@@ -157,6 +157,8 @@ static void format_restarts(struct daemon *d, const struct volume_caller *who UN
 {
     g_string_append_printf(out, "server %d\nupgrades %" PRIu64 "\ncrashes %" PRIu64 "\n",
                            (int)getpid(), d->upgrades, d->crashes);
+    /* A node on this machine reads it, to find the mounts that its jobs may see. */
+    g_string_append_printf(out, "cluster %016" PRIx64 "\n", client_cluster(d->client));
 }
 
 /* Add to the end: a file's place is its id, which the saved state has. */

@@ -11,6 +11,7 @@
 #include "cluster/base/clock.h"
 #include "cluster/base/fd.h"
 #include "mr/service/legacy_tables.h"
+#include "mr/service/worker/confinement.h"
 #include "mr/rules.h"
 
 #define REPORT_PAUSE_MS  200
@@ -107,8 +108,8 @@ static char *short_job_name(const char *name)
 
 static int attempt_make_scratch(struct attempt *a)
 {
-    g_autofree char *job = short_job_name(a->job);
-    a->scratch = g_strdup_printf("%s/tmp/%s.%llu.%s.%u%s", a->s->o.data, job,
+    g_autofree char *job = short_job_name(a->job), *parent = attempt_scratch_parent(a);
+    a->scratch = g_strdup_printf("%s/%s.%llu.%s.%u%s", parent, job,
                                  (unsigned long long)a->epoch, a->name, a->number,
                                  a->sampling ? ".sample" : "");
     int no = mkdir(a->scratch, 0700) < 0 ? errno : 0;
@@ -117,6 +118,8 @@ static int attempt_make_scratch(struct attempt *a)
         rc = attempt_extra_dir(a);
     if (rc == 0 && !no)
         rc = attempt_load_journal(a);
+    if (rc == 0 && !no)
+        rc = attempt_confine(a);
     if (rc == 0 && !no && a->who.change &&
         chown(a->scratch, a->who.reads.uid, a->who.reads.gid) < 0)
         no = errno;
@@ -164,6 +167,7 @@ void attempt_leave(struct attempt *a)
     if (a->scratch)
         remove_tree(a->scratch);
     g_clear_pointer(&a->scratch, g_free);
+    attempt_forget_confinement(a);
     close_fd(&a->file_fd);
     attempt_close_map_files(a);
 }

@@ -51,6 +51,7 @@ struct attempt {
     struct job_identity who;
     struct spec *spec;
     char *scratch;
+    struct attempt_confinement *confinement; /* confinement.h; NULL: it is not confined */
     bool has_side;      /* side inputs were put there */
     bool has_extra_dir; /* there is an $MR_OUT */
     guint n_extra;      /* files of it in the work directory */

@@ -17,6 +17,7 @@
 #include "mr/base/cgroup.h"
 #include "mr/base/column_map.h"
 #include "mr/service/skipped.h"
+#include "mr/service/worker/confinement.h"
 #include "mr/service/worker/tree_stamp.h"
 #include "mr/task/taskio.h"
 
@@ -79,17 +80,9 @@ static bool output_stays(const struct attempt *a)
            client_nodes(a->door->client, nodes, 2) == 1;
 }
 
-static bool runs_user_code(const struct attempt *a)
+static GPtrArray *make_argv(const struct attempt *a, const char *cgroup, int shm)
 {
-    const struct spec *s = a->spec;
-    if (a->kind == TASK_REDUCE)
-        return s->reduce.builtin == BUILTIN_NONE;
-    return s->map.builtin == BUILTIN_NONE || s->combiner || s->reduce.library;
-}
-
-static char **make_argv(const struct attempt *a, const char *cgroup, int shm)
-{
-    GPtrArray *v = g_ptr_array_new();
+    GPtrArray *v = g_ptr_array_new_with_free_func(g_free);
     g_ptr_array_add(v, g_strdup("raftfs-task"));
     g_ptr_array_add(v, g_strdup(a->kind == TASK_MAP ? "map" : "reduce"));
     g_ptr_array_add(
@@ -113,7 +106,7 @@ static char **make_argv(const struct attempt *a, const char *cgroup, int shm)
         g_ptr_array_add(v, g_strdup("--local"));
     if (cgroup)
         g_ptr_array_add(v, g_strdup_printf("--cgroup=%s", cgroup));
-    if (runs_user_code(a))
+    if (attempt_runs_user_code(a))
         g_ptr_array_add(v, g_strdup("--user-code"));
     if (a->has_side)
         g_ptr_array_add(v, g_strdup("--side-files"));
@@ -122,8 +115,7 @@ static char **make_argv(const struct attempt *a, const char *cgroup, int shm)
         g_ptr_array_add(v, g_strdup_printf("--gid=%u", local_gid(a, a->who.reads.gid)));
         add_groups(v, a);
     }
-    g_ptr_array_add(v, NULL);
-    return (char **)g_ptr_array_free(v, FALSE);
+    return v;
 }
 
 static int spawn_task(struct process *p, const int *theirs)
@@ -135,12 +127,13 @@ static int spawn_task(struct process *p, const int *theirs)
         fds[shm] = input_shm_reset(a->shm);
     for (unsigned i = 0; i < a->n_map_files; i++)
         fds[n++] = a->map_files[i];
-    char **argv = make_argv(a, p->cgroup, (int)shm);
+    g_autoptr(GPtrArray) argv = make_argv(a, p->cgroup, (int)shm);
+    attempt_pass_confinement(a, argv, fds, &n);
+    g_ptr_array_add(argv, NULL);
     uint32_t tasks = a->kind == TASK_MAP ? a->rec.maps : a->rec.reduces;
     char **env = task_environment(a->spec, a->job, a->name, a->number, a->rec.reduces,
                                   a->kind == TASK_MAP ? NULL : &a->task, MIN(tasks, a->s->o.slots));
-    int no = fork_server_spawn(a->fork_server, argv, env, fds, n, &p->pid);
-    g_strfreev(argv);
+    int no = fork_server_spawn(a->fork_server, (char **)argv->pdata, env, fds, n, &p->pid);
     g_strfreev(env);
     return no;
 }
@@ -538,6 +531,8 @@ int attempt_process(struct attempt *a, const struct split_record *splits, uint32
     a->journal.complete &= !p.out.error && !p.batch_error && !p.killed_ms;
     a->end.records_in = a->records_in;
     a->end.records_out = p.has_output ? p.out.lines : a->records_out;
+    if (rc == 0)
+        attempt_warn_of_network(a);
     if (rc == 0)
         rc = attempt_store_skipped(a);
     if (rc == 0 && p.has_output && !attempt_writes_candidates(a)) {

@@ -13,8 +13,10 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/sendfile.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "cluster/base/fd.h"
 #include "mr/location.h"
 
 #define CHUNK   MIB(1)
@@ -139,6 +141,23 @@ static int make_parents(const struct attempt *a, const char *path)
     return 0;
 }
 
+/* The task's directory may be on another file system (open_dir.h). 0 or a negative errno. */
+static int link_or_copy(const char *have, const char *path)
+{
+    struct stat st;
+    if (link(have, path) == 0)
+        return 0;
+    int from = errno == EXDEV ? open(have, O_RDONLY | O_CLOEXEC) : -1;
+    int to = from < 0 ? -1 : open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    ssize_t sent = to < 0 || fstat(from, &st) < 0 || fchmod(to, st.st_mode) < 0 ? -1 : 1;
+    while (sent > 0)
+        sent = sendfile(to, from, NULL, CHUNK);
+    const int no = sent < 0 ? -errno : 0;
+    close_fd(&from);
+    close_fd(&to);
+    return no;
+}
+
 static int put_side(struct attempt *a, const struct split_record *s, const struct spec_file *f,
                     const char *dir, guint i)
 {
@@ -147,8 +166,8 @@ static int put_side(struct attempt *a, const struct split_record *s, const struc
     char *path = g_strdup_printf("%s/%s", a->scratch, f->name);
     int rc = access(have, F_OK) == 0 ? 0 : fetch_side(a, s, have);
     int no = rc == 0 ? make_parents(a, path) : 0;
-    if (rc == 0 && no == 0 && link(have, path) < 0)
-        no = -errno;
+    if (rc == 0 && no == 0)
+        no = link_or_copy(have, path);
     if (no < 0)
         rc = attempt_failed(a, -ERR_IO, "files: %s: %s", f->name, strerror(-no));
     g_free(have);

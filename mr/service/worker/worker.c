@@ -15,6 +15,7 @@
 #include <unistd.h>
 #include "cluster/base/clock.h"
 #include "mr/service/worker/attempt.h"
+#include "mr/service/worker/confiner.h"
 #include "mr/service/worker/worker.h"
 
 #define ASLEEP_MS  20000
@@ -150,6 +151,7 @@ static int worker_reconcile(struct worker *w, struct bytes value)
     end_unlisted(w, &x);
     rc = start_listed(w, &x);
     remove_old_spills(w, &x);
+    job_networks_sweep(w->s->confiner->networks, &x);
     w->awake = x.awake;
     return rc;
 }
@@ -287,6 +289,7 @@ struct worker *worker_create(struct mr_service *s)
     struct worker *w = g_new0(struct worker, 1);
     w->s = s;
     w->fork_server = fork_server_create();
+    s->confiner = confiner_create(s);
     w->cancel.fd = -1;
     w->attempts = g_ptr_array_new();
     return w;
@@ -318,6 +321,7 @@ void worker_destroy(struct worker *w)
     if (w->cancel.fd >= 0)
         client_cancel_finish(&w->cancel);
     g_ptr_array_unref(w->attempts);
+    confiner_destroy(TAKE(w->s->confiner));
     fork_server_destroy(w->fork_server);
     g_free(w);
 }

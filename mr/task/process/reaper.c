@@ -4,6 +4,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <poll.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -17,7 +18,10 @@
 #include <unistd.h>
 #include "cluster/base/fd.h"
 #include "mr/base/cgroup.h"
-#include "mr/task/process/scratch.h"
+#include "mr/task/confine/raftfs_mounts.h"
+
+/* Process 1 cannot kill itself. It exits with this plus the signal of the task, whose own codes are lower. */
+#define EXIT_SIGNALED 128
 
 /* The parent of a process is the second field after its name's last ')' in /proc/PID/stat. */
 static pid_t parent_of(const char *pid)
@@ -81,7 +85,7 @@ static void watch_mounts(int mounts, const sigset_t *signals)
     struct pollfd p[2] = {{signalfd(-1, signals, SFD_CLOEXEC), POLLIN, 0}, {mounts, POLLPRI, 0}};
     while (p[0].fd >= 0 && !p[0].revents && poll(p, 2, -1) > 0)
         if (p[1].revents)
-            scratch_follow_unmounts(mounts);
+            raftfs_mounts_follow(mounts);
     close_fd(&p[0].fd);
 }
 
@@ -117,31 +121,60 @@ static void end_as(int status)
     _exit(WEXITSTATUS(status));
 }
 
-int reaper_start(const char *cgroup, int mounts)
+/* Returns the child, or 0 in it, or a negative errno. The parent has *ret_signals blocked. */
+static pid_t start_child(const char *cgroup, int namespaces, int mounts, sigset_t *ret_signals)
 {
-    sigset_t signals, was;
-    int status = 143 << 8;
-    sigemptyset(&signals);
-    sigaddset(&signals, SIGTERM);
-    sigaddset(&signals, SIGCHLD);
-    sigprocmask(SIG_BLOCK, &signals, &was);
+    sigset_t was;
+    sigemptyset(ret_signals);
+    sigaddset(ret_signals, SIGTERM);
+    sigaddset(ret_signals, SIGCHLD);
+    sigprocmask(SIG_BLOCK, ret_signals, &was);
     prctl(PR_SET_PDEATHSIG, SIGTERM);
     prctl(PR_SET_CHILD_SUBREAPER, 1);
-    pid_t child = cgroup_fork(cgroup);
-    if (child <= 0) {
-        int no = child < 0 ? -errno : 0;
-        prctl(PR_SET_CHILD_SUBREAPER, 1); /* the child is not one by inheritance */
-        sigprocmask(SIG_SETMASK, &was, NULL);
-        close_fd(&mounts);
-        return no;
-    }
+    const pid_t child = cgroup_fork(cgroup, namespaces);
+    if (child > 0)
+        return child;
+    const int no = child < 0 ? -errno : 0;
+    prctl(PR_SET_CHILD_SUBREAPER, 1); /* the child is not one by inheritance */
+    sigprocmask(SIG_SETMASK, &was, NULL);
+    close_fd(&mounts);
+    return no;
+}
+
+/* Returns the child's wait status, or one for SIGTERM if that comes first. */
+static int supervise(pid_t child, const sigset_t *signals, int mounts)
+{
+    int status = W_EXITCODE(EXIT_SIGNALED + SIGTERM, 0);
     if (mounts >= 0)
         mounts = dup2(mounts, 0);
-    syscall(SYS_close_range, mounts < 0 ? 0u : 1u, ~0u,
-            0u); /* the task's pipes end with the task */
-    (void)wait_for_child(child, &signals, mounts, &status);
+    /* The task's pipes end with the task. */
+    syscall(SYS_close_range, mounts < 0 ? 0u : 1u, ~0u, 0u);
+    (void)wait_for_child(child, signals, mounts, &status);
+    return status;
+}
+
+int reaper_start(const char *cgroup, int namespaces, int mounts)
+{
+    sigset_t signals;
+    const pid_t child = start_child(cgroup, namespaces, mounts, &signals);
+    if (child <= 0)
+        return child;
+    int status = supervise(child, &signals, mounts);
     cgroup_kill(cgroup); /* a process that forks without pause is faster than we are */
     reaper_kill_children(0);
+    if (namespaces & CLONE_NEWPID && WIFEXITED(status) && WEXITSTATUS(status) > EXIT_SIGNALED)
+        status = W_EXITCODE(0, WEXITSTATUS(status) - EXIT_SIGNALED);
     end_as(status);
     return 0;
+}
+
+int reaper_start_as_init(int mounts)
+{
+    sigset_t signals;
+    const pid_t child = start_child(NULL, 0, mounts, &signals);
+    if (child <= 0)
+        return child;
+    prctl(PR_SET_DUMPABLE, 0); /* Its uid may be that of the commands. */
+    const int status = supervise(child, &signals, mounts);
+    _exit(WIFSIGNALED(status) ? EXIT_SIGNALED + WTERMSIG(status) : WEXITSTATUS(status));
 }

@@ -11,9 +11,12 @@
 /* Forks, and returns 0 in the child, or a negative errno if the fork fails. The parent waits for
  * the child, kills the remaining processes, and exits with the child's status. On SIGTERM, or
  * when the thread that started it ends, it kills them all at once. Single-threaded. cgroup: the
- * control group for the child and its descendants, or NULL. mounts: the result of scratch_open_way,
- * which the parent watches and the child closes. */
-int reaper_start(const char *cgroup, int mounts);
+ * control group for the child and its descendants, or NULL. namespaces: CLONE_NEW flags for the child.
+ * mounts: a table for raftfs_mounts_follow, which the parent watches and the child closes; or -1. */
+int reaper_start(const char *cgroup, int namespaces, int mounts);
+/* The same for a child with CLONE_NEWPID. Process 1 must not do the work, because it ignores signals
+ * such as SIGXCPU. When it ends, the kernel kills all the others. */
+int reaper_start_as_init(int mounts);
 
 /* Kills children, and the orphans that they leave, until there are none. Processes may fork
  * faster than they are found, so after `tries` rounds the rest is left to the next reaper above.

@@ -10,6 +10,7 @@
 #include "mr/base/journal.h"
 #include "mr/base/remove_tree.h"
 #include "mr/base/walk_files.h"
+#include "mr/task/confine/confine.h"
 
 #define BATCH_FILES   64
 #define BATCH_BYTES   MIB(64)
@@ -84,6 +85,7 @@ void run_dir_sweep(const struct run_dir *d)
         if (!g_str_has_prefix(name, ".mr-") && !g_hash_table_contains(d->permanent, name))
             remove_tree(path);
     }
+    confine_empty_temporary();
 }
 
 /* Makes `path` a directory with at most the paths `kept` in it. It is reused, because creating and

@@ -6,6 +6,7 @@
 #include <linux/keyctl.h>
 #include <signal.h>
 #include <string.h>
+#include <sys/fsuid.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
@@ -25,6 +26,23 @@ static bool leave_keyring(void)
 {
     return syscall(SYS_keyctl, KEYCTL_JOIN_SESSION_KEYRING, NULL) >= 0 || errno == ENOSYS ||
            errno == EPERM;
+}
+
+void sandbox_act_as_user(const struct sandbox *s)
+{
+    if (!s->change_identity)
+        return;
+    (void)!setgroups(s->n_groups, s->groups); /* sandbox_enter fails if these do */
+    (void)setfsgid(s->gid);
+    (void)setfsuid(s->uid);
+}
+
+void sandbox_act_as_node(const struct sandbox *s)
+{
+    if (!s->change_identity)
+        return;
+    (void)setfsuid(geteuid());
+    (void)setfsgid(getegid());
 }
 
 int sandbox_enter(const struct sandbox *s, struct errmsg *msg)

@@ -20,3 +20,8 @@ struct sandbox {
 };
 
 NODISCARD int sandbox_enter(const struct sandbox *s, struct errmsg *msg);
+
+/* Before that, the process can use files with the user's rights for a while. It keeps its other
+ * privileges, but loses its parent-death signal. */
+void sandbox_act_as_user(const struct sandbox *s);
+void sandbox_act_as_node(const struct sandbox *s);

@@ -63,7 +63,7 @@ static bool end_within(uid_t uid, int ms)
     "ulimit -p 30; exec perl -MPOSIX -e '$SIG{CHLD} = q(IGNORE); $end = time + 30;"                \
     " while (time < $end && !-e q(%s)) { $p = fork; POSIX::setsid() if defined $p && !$p }'"
 
-TEST(what_forks_without_pause_ends_with_a_job_that_is_killed)
+static void kill_forkers(const char *job_access)
 {
     struct rig g;
     need_groups();
@@ -72,6 +72,7 @@ TEST(what_forks_without_pause_ends_with_a_job_that_is_killed)
     const char *dir = t_tmpdir(), *stop = t_path(dir, "stop");
     T_OK(chmod(dir, 0755));
     rig_begin(&g, 1);
+    g.job_access = job_access;
     g.who.uid = HIS_UID;
     rig_put(&g, "/in", "one\n");
     char *spec = g_strdup_printf("input: /in\nmap: " FORKERS "\n", stop);
@@ -86,6 +87,12 @@ TEST(what_forks_without_pause_ends_with_a_job_that_is_killed)
     rig_end(&g);
 }
 
+TEST(what_forks_without_pause_ends_with_a_job_that_is_killed)
+{
+    kill_forkers("all");
+    kill_forkers("none");
+}
+
 TEST(a_command_that_leaves_what_forks_without_pause_succeeds_without_it)
 {
     struct rig g;
@@ -95,6 +102,7 @@ TEST(a_command_that_leaves_what_forks_without_pause_succeeds_without_it)
     const char *dir = t_tmpdir(), *stop = t_path(dir, "stop"), *go = t_path(dir, "go");
     T_OK(chmod(dir, 0755));
     rig_begin(&g, 1);
+    g.job_access = "all";
     g.who.uid = HIS_UID;
     rig_put(&g, "/in", "one\n");
     char *spec = g_strdup_printf("input: /in\ntimeout: 20s\ntries: 1\n"
@@ -138,6 +146,7 @@ TEST(each_task_has_a_group_that_goes_with_it)
     const char *dir = t_tmpdir();
     T_OK(chmod(dir, 0755));
     rig_begin(&g, 1);
+    rig_allow(&g, dir);
     char *all = g_strdup(g.node[1]->cgroup);
     assert_non_null(all);
     rig_put(&g, "/in", "one\n");
@@ -162,7 +171,7 @@ TEST(what_a_crashed_node_left_ends_when_it_starts_again)
     need_groups();
     const char *note = t_path(t_tmpdir(), "cgroup");
     char *old = cgroup_begin(note), *task = cgroup_make(old, "x.1.m-00000.1");
-    pid_t pid = cgroup_fork(task);
+    pid_t pid = cgroup_fork(task, 0);
     if (pid == 0)
         for (;;)
             pause();
@@ -184,7 +193,7 @@ static int fork_from(const char *home, const char *task)
     int fd = open(procs, O_WRONLY | O_CLOEXEC), status;
     if (write(fd, "0", 1) != 1)
         return 1;
-    pid_t pid = cgroup_fork(task);
+    pid_t pid = cgroup_fork(task, 0);
     if (pid == 0 && g_file_get_contents("/proc/self/cgroup", &own, NULL, NULL))
         _exit(strstr(own, strrchr(task, '/')) ? 0 : 2);
     return pid > 0 && waitpid(pid, &status, 0) == pid && WIFEXITED(status) ? WEXITSTATUS(status)

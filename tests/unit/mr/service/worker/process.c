@@ -154,13 +154,12 @@ TEST(jobs_run_though_the_process_that_starts_their_tasks_was_killed)
     rig_end(&g);
 }
 
-/* Containers answer so to clone3, for they cannot look at what it is asked for. Lasts for this thread and
- * those that it starts. */
-static void forbid_clone3(void)
+/* Lasts for this thread and those that it starts. */
+static void forbid_call(unsigned number)
 {
     struct sock_filter f[] = {
         BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
-        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_clone3, 0, 1),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, number, 0, 1),
         BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | ENOSYS),
         BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
     };
@@ -169,90 +168,99 @@ static void forbid_clone3(void)
     T_OK(prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &all));
 }
 
-static void *run_in_container(void *arg UNUSED)
+static void *run_in_container(void *forbidden)
 {
     struct rig g;
-    forbid_clone3();
+    forbid_call(GPOINTER_TO_UINT(forbidden));
     rig_begin(&g, 1);
     rig_put(&g, "/in", "one\n");
-    T_OK(rig_submit(&g, "x", "input: /in\nmap: cat\ntries: 1\n"));
+    T_OK(rig_submit(&g, "x", "input: /in\nmap: cat; cd /usr/../.. && ! ls home\ntries: 1\n"));
     const char *end = rig_wait(&g, "x");
     rig_end(&g);
     return (void *)(uintptr_t)end;
 }
 
-TEST(jobs_run_in_a_container_that_forbids_clone3)
+static void expect_without(unsigned call, const char *state)
 {
     pthread_t thread;
     void *end;
-    T_OK(pthread_create(&thread, NULL, run_in_container, NULL));
+    T_OK(pthread_create(&thread, NULL, run_in_container, GUINT_TO_POINTER(call)));
     T_OK(pthread_join(thread, &end));
-    assert_string_equal(end, "done");
+    assert_string_equal(end, state);
+}
+
+/* Containers cannot look at what it is asked for. */
+TEST(jobs_run_in_a_container_that_forbids_clone3)
+{
+    expect_without(SYS_clone3, "done");
+}
+
+TEST(jobs_are_confined_in_a_container_that_forbids_pivot_root)
+{
+    expect_without(SYS_pivot_root, "done");
+}
+
+TEST(commands_fail_on_a_kernel_that_cannot_confine_them)
+{
+    expect_without(SYS_mount_setattr, "failed");
 }
 
 /* --- what is left ----------------------------------------------------------------------------- */
 
-/* The command leaves a process behind in a session of its own; *ret: its number. */
-static void submit_leaver(struct rig *g, const char *then, pid_t *ret)
-{
-    const char *dir = t_tmpdir(), *file = t_path(dir, "pid");
-    char *text = NULL;
-    T_OK(chmod(dir, 0777));
-    rig_put(g, "/in", "one\n");
-    char *spec = g_strdup_printf("input: /in\nmap:\n"
-                                 "  setsid sh -c 'echo $$ >%s.new; mv %s.new %s; exec tail -f "
-                                 "/dev/null' >/dev/null 2>&1 &\n"
-                                 "  while [ ! -e %s ]; do sleep 0.01; done; %s\n",
-                                 file, file, file, file, then);
-    T_OK(rig_submit(g, "x", spec));
-    T_EVENTUALLY(g_file_get_contents(file, &text, NULL, NULL));
-    *ret = (pid_t)strtol(text, NULL, 10);
-    assert_true(*ret > 1);
-    g_free(text);
-    g_free(spec);
-}
+/* The kernel ends the processes of a confined task, and the reaper those of another. */
+static const char *const settings[] = {"none", "all"};
 
-static void expect_gone(pid_t pid)
+/* The command leaves a process behind in a session of its own. Returns the file that this has locked. */
+static const char *submit_leaver(struct rig *g, const char *setting, const char *then)
 {
-    for (int i = 0; i < 500 && kill(pid, 0) == 0; i++)
-        poll(NULL, 0, 10);
-    bool there = kill(pid, 0) == 0;
-    if (there)
-        kill(pid, SIGKILL);
-    assert_false(there);
+    const char *dir = t_tmpdir(), *began = t_path(dir, "began");
+    T_OK(chmod(dir, 0777));
+    rig_begin(g, 1);
+    g->job_access = setting;
+    if (strcmp(setting, "all") != 0)
+        rig_allow(g, dir);
+    rig_put(g, "/in", "one\n");
+    g_autofree char *spec = g_strdup_printf(
+        "input: /in\ntries: 1\nmap:\n"
+        "  setsid flock %s/lock sh -c ': >%s; exec tail -f /dev/null' >/dev/null 2>&1 &\n"
+        "  while [ ! -e %s ]; do sleep 0.01; done; %s\n",
+        dir, began, began, then);
+    T_OK(rig_submit(g, "x", spec));
+    T_EVENTUALLY(access(began, F_OK) == 0);
+    return t_path(dir, "lock");
 }
 
 TEST(what_leaves_the_session_ends_with_its_command)
 {
-    struct rig g;
-    pid_t pid;
-    rig_begin(&g, 1);
-    submit_leaver(&g, "cat", &pid);
-    assert_string_equal(rig_wait(&g, "x"), "done");
-    expect_gone(pid);
-    rig_end(&g);
+    for (size_t i = 0; i < ARRAY_LEN(settings); i++) {
+        struct rig g;
+        const char *lock = submit_leaver(&g, settings[i], "cat");
+        assert_string_equal(rig_wait(&g, "x"), "done");
+        T_EVENTUALLY(!rig_is_locked(lock));
+        rig_end(&g);
+    }
 }
 
 TEST(what_leaves_the_session_ends_with_a_job_that_is_killed)
 {
-    struct rig g;
-    pid_t pid;
-    rig_begin(&g, 1);
-    submit_leaver(&g, "exec tail -f /dev/null", &pid);
-    T_OK(rig_ctl(&g, "x", "kill"));
-    expect_gone(pid);
-    rig_end(&g);
+    for (size_t i = 0; i < ARRAY_LEN(settings); i++) {
+        struct rig g;
+        const char *lock = submit_leaver(&g, settings[i], "exec tail -f /dev/null");
+        assert_true(rig_is_locked(lock));
+        T_OK(rig_ctl(&g, "x", "kill"));
+        T_EVENTUALLY(!rig_is_locked(lock));
+        rig_end(&g);
+    }
 }
 
 TEST(what_leaves_the_session_ends_though_the_command_kills_its_task)
 {
-    struct rig g;
-    pid_t pid;
-    rig_begin(&g, 1);
-    submit_leaver(&g, "kill -9 $PPID", &pid);
-    expect_gone(pid);
-    T_OK(rig_ctl(&g, "x", "kill"));
-    rig_end(&g);
+    for (size_t i = 0; i < ARRAY_LEN(settings); i++) {
+        struct rig g;
+        const char *lock = submit_leaver(&g, settings[i], "kill -9 $PPID");
+        T_EVENTUALLY(!rig_is_locked(lock));
+        rig_end(&g);
+    }
 }
 
 /* Each would take one of the machine's process numbers for as long as the command runs. */

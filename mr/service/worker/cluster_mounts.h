@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * cluster_mounts.h - finds where this machine has mounted the node's own cluster. Thread-safe.
+ *
+ * The mount table does not name a mount's cluster, so each mount is asked, again whenever that table
+ * has changed. One that does not answer keeps its last answer, if it has given any. Only the mounts of
+ * root and of the node's user count: another user could mount anything under the name of raftfs.
+ */
+#pragma once
+
+#include "mr/service/worker/fork_server.h"
+
+struct cluster_mounts;
+
+/* With the cluster 0, it finds none. */
+struct cluster_mounts *cluster_mounts_create(uint64_t cluster);
+void cluster_mounts_destroy(struct cluster_mounts *m);
+/* Adds their paths, for g_free. It waits some seconds at most. */
+void cluster_mounts_list(struct cluster_mounts *m, struct fork_server *server, GPtrArray *paths);

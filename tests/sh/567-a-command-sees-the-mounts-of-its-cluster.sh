@@ -1,0 +1,33 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: mr/service mr/task
+# A confined command sees the mounts of its own cluster, and no others. It neither waits for a mount that hangs, nor
+# keeps one from ending.
+if [ "$(id -u)" = 0 ] && [ -z "${OWN_MOUNTS:-}" ] && unshare -m true 2>/dev/null; then
+    OWN_MOUNTS=1 exec sh "$(dirname "$0")/../lib/own_mounts.sh" sh "$0"
+fi
+. "$(dirname "$0")/lib.sh"
+. "$top/tests/lib/confinement.sh"
+empty_dirs /opt
+cluster_start 1
+mount_for_jobs
+mkdir -p /opt/second /opt/part mnt/dir
+embedded_mount "$T/other" && echo text >other/in || fail "mount another store"
+cluster_mount /opt/second && mount --bind mnt/dir /opt/part || fail "mount again"
+chmod 777 mnt/dir
+job_prints "r - w w" mounts "$(rights_at "$T/mnt/in" "$T/other/in" /opt/second/dir /opt/part)"
+umount /opt/part || fail "unmount the part"
+
+say "mounts that hang"
+second=$(mount_pid /opt/second) && stopped="$(server_of "$second") $(server_pid "$T/other")" || fail "no raftfs"
+for pid in $stopped; do kill_at_end "$pid" && kill -STOP "$pid"; done
+job_prints /opt/second hang "grep -om 1 /opt/second /proc/mounts"
+for pid in $stopped; do kill -CONT "$pid"; done
+
+say "an unmount ends raftfs while a command runs"
+submit_job stays "touch /opt/second/dir/began; tail -f /dev/null"
+wait_for 60 test -e mnt/dir/began || fail "the task does not begin"
+unmount /opt/second || fail "unmount"
+has_ended() { ! kill -0 "$second"; }
+wait_for 10 has_ended || fail "raftfs goes on"
+unmount "$T/other" && unmount "$T/mnt" || fail "unmount"
