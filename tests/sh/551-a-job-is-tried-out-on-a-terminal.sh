@@ -31,7 +31,7 @@ reduce: @count
 reduces: 1
 JOB
 both_agree last <<'JOB'
-input: /in
+input: /in/*
 split: 20K
 map: ./without.sh user
 files: /scripts/without.sh /scripts/user
@@ -46,7 +46,7 @@ JOB
 
 say "two stages, of which the second reads what the first has made"
 both_agree stages <<'JOB'
-input: /in
+input: /in/*
 split: 20K
 map: cut -f 1
 reduce: @count
@@ -58,7 +58,7 @@ reduces: 1
 JOB
 
 say "what a command says is seen, and its failure is told"
-printf 'input: /in\nmap: cat >$MR_OUT/$MR_TASK; echo "at $MR_INPUT" >&2; [ $MR_INPUT != /in/3 ]\nsplit: file\n' >bad.job
+printf 'input: /in/*\nmap: cat >$MR_OUT/$MR_TASK; echo "at $MR_INPUT" >&2; [ $MR_INPUT != /in/3 ]\nsplit: file\n' >bad.job
 raftfs-run -m mnt bad.job >out 2>err && fail "a job that fails ended with 0"
 same "$(cat err)" "at /in/1
 at /in/2
@@ -73,7 +73,7 @@ raftfs-run -m mnt twice.job >out 2>err && fail "it printed $(cat out)"
 grep -q 'would do it again' err || fail "standard error: $(cat err)"
 
 say "who has seen enough may go"
-printf 'input: /in\nmap: cat\n' >cat.job
+printf 'input: /in/*\nmap: cat\n' >cat.job
 raftfs-run -m mnt cat.job 2>err | head -n 1 >out
 same "$(cat err)" "" "standard error"
 same "$(cat out)" "$(head -n 1 mnt/in/1)" "the first line"

@@ -86,7 +86,7 @@ TEST(stars_match_within_a_name_and_two_of_them_any_directories)
     expect(&t, "//a///*.c", "/a/z.c\n");
     expect(&t, "/**/*.c", "/x.c\n/a/z.c\n/a/b/y.c\n");
     expect(&t, "/**/**/b/**/?.[a-c]", "/a/b/y.c\n");
-    expect(&t, "/a", "/a/z.c\n");
+    expect(&t, "/a/b", "/a/b/y.c\n");
     expect(&t, "/a/**", "/a/z.c\n/a/b/y.c\n");
     expect(&t, "/a/.h/x.c", "/a/.h/x.c\n");
     expect(&t, "/a/b/../z.c", "/a/b/../z.c\n");

@@ -81,7 +81,6 @@ TEST(status_counts_what_is_skipped_on_purpose)
     rig_begin(&g, 1);
     rig_mkdir(&g, "/in");
     rig_mkdir(&g, "/in/old");
-    rig_put(&g, "/in/old/a", "x\t1\n");
     rig_put(&g, "/in/a", "x\t1\nx\tbad\n");
     rig_put(&g, "/in/.a", "x\t1\n");
     rig_put(&g, "/in/.b", "x\t1\n");
@@ -94,6 +93,7 @@ TEST(status_counts_what_is_skipped_on_purpose)
     T_CONTAINS(rig_cat(&g, "x", "status"), "\nskipped   hidden 1\n");
     expect_output(&g, "input: /in/*a /in/.a\nreduce: @count\n", "x\t3\n");
     assert_null(strstr(rig_cat(&g, "x", "status"), "skipped"));
+    rig_put(&g, "/in/old/a", "x\t1\n");
     rig_put(&g, "/in/old/empty", "");
     expect_output(&g, "input: /in/old\nsplit: file\nmap: wc -l\n", "1\n");
     T_CONTAINS(rig_cat(&g, "x", "status"), "\nskipped   empty-files 1\n");
@@ -263,10 +263,11 @@ TEST(status_counts_the_files_that_are_read_under_several_names)
     rig_mkdir(&g, "/in");
     rig_mkdir(&g, "/in/may");
     rig_put(&g, "/in/may/b", "x\t1\n");
-    put_link(&g, "/in/may", "a", "b");
+    struct volume_attr a;
+    T_OK(volume_link(g.v, ino_of(&g, "/in/may/b"), ino_of(&g, "/in/may"), "a", &g.who, &a));
     put_link(&g, "/in/may", "latest", "b");
-    expect_output(&g, "input: /in/may\nreduce: @sum\n", "x\t3\n");
-    T_CONTAINS(rig_cat(&g, "x", "status"), "\nrepeated  2 ");
+    expect_output(&g, "input: /in/may\nreduce: @sum\n", "x\t2\n");
+    T_CONTAINS(rig_cat(&g, "x", "status"), "\nrepeated  1 ");
     rig_end(&g);
 }
 

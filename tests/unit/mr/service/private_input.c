@@ -37,7 +37,8 @@ static void name_user(struct rig *g, const char *path, uint32_t uid, uint16_t ri
                              {ACL_MASK, all},
                              {ACL_OTHER, all}}};
     uint8_t value[ACL_XATTR_MAX];
-    T_OK(volume_setxattr(g->v, a.ino, ACL_XATTR_ACCESS, value, acl_to_xattr(&acl, value), 0, &g->who));
+    T_OK(volume_setxattr(g->v, a.ino, ACL_XATTR_ACCESS, value, acl_to_xattr(&acl, value), 0,
+                         &g->who));
 }
 
 static bool can_read(struct rig *g, const struct volume_caller *who, const char *path)
@@ -152,7 +153,8 @@ TEST(side_inputs_of_any_stage_count_and_so_do_files_that_a_command_names)
     begin(&g);
     assert_false(runs_in_private(&g, "input: /in\nfiles: /in/a\nmap: cat a # /home/none\n"));
     assert_true(runs_in_private(&g, "input: /in\nfiles: /home/notes\nmap: cat notes\n"));
-    assert_true(runs_in_private(&g, "input: /in\nmap: cat\nthen:\nfiles: /home/notes\nmap: cat notes\n"));
+    assert_true(
+        runs_in_private(&g, "input: /in\nmap: cat\nthen:\nfiles: /home/notes\nmap: cat notes\n"));
     assert_true(runs_in_private(&g, "input: /in\nmap: cat /mnt/kv/home/notes || true\n"));
     rig_end(&g);
 }
@@ -203,8 +205,9 @@ TEST(an_update_closes_the_job_but_not_its_output_or_for_those_whom_its_acl_names
     rig_mkdir(&g, "/www");
     rig_put(&g, "/jobs/x.job", "");
     name_user(&g, "/jobs/x.job", reader.uid, R_OK);
-    T_OK(rig_submit(&g, "x", "input: /in\neach: file\nmap: echo log >&2; cp \"$1\" \"$2\"\n"
-                             "every: 100ms\noutput: /www/out\n"));
+    T_OK(rig_submit(&g, "x",
+                    "input: /in\neach: file\nmap: echo log >&2; cp \"$1\" \"$2\"\n"
+                    "every: 100ms\noutput: /www/out\n"));
     assert_string_equal(rig_wait(&g, "x"), "kept");
     assert_true(can_read(&g, &stranger, "/jobs/x/out/a"));
     const struct volume_attr entered = attr_at(&g, "/jobs/x/tasks/m-00000");
@@ -228,7 +231,8 @@ TEST(a_resume_closes_the_job_and_its_history_stays_closed)
     struct rig g;
     begin(&g);
     rig_put(&g, "/in/bad", "");
-    T_OK(rig_submit(&g, "x", "input: /in\neach: file\nmap: grep . \"$1\" >\"$2\"\nskip-bad: 1\ntries: 1\n"));
+    T_OK(rig_submit(&g, "x",
+                    "input: /in\neach: file\nmap: grep . \"$1\" >\"$2\"\nskip-bad: 1\ntries: 1\n"));
     assert_string_equal(rig_wait(&g, "x"), "done");
     assert_true(can_read(&g, &stranger, "/jobs/x/skipped"));
     add_private_file(&g, "b");
@@ -245,8 +249,7 @@ TEST(a_resume_closes_the_job_and_its_history_stays_closed)
 T_MAIN(T(a_job_is_private_if_some_user_cannot_read_an_input_or_reach_it),
        T(names_that_others_cannot_list_are_private),
        T(a_root_that_is_closed_to_others_leaves_jobs_open_to_its_group),
-       T(the_directories_that_a_link_leads_through_count),
-       T(an_acl_counts_only_if_it_denies),
+       T(the_directories_that_a_link_leads_through_count), T(an_acl_counts_only_if_it_denies),
        T(an_input_with_more_acls_than_are_read_counts_as_closed),
        T(side_inputs_of_any_stage_count_and_so_do_files_that_a_command_names),
        T(a_job_that_reads_a_private_result_is_private_before_it_starts),

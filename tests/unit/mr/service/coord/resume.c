@@ -327,7 +327,8 @@ TEST(its_own_result_is_no_new_input)
     assert_string_equal(rig_wait(&b.g, "x"), "done");
     batch_resume(&b, "done");
     assert_false(rig_exists(&b.g, "/in/res/res"));
-    T_OK(rig_submit(&b.g, "x", spec));
+    g_autofree char *names_it = g_strconcat("input: /in/** /in/res", strchr(spec, '\n'), NULL);
+    T_OK(rig_submit(&b.g, "x", names_it));
     assert_string_equal(rig_wait(&b.g, "x"), "done");
     expect_refusal(&b, "replaced some of its input");
     rig_end(&b.g);

@@ -124,7 +124,9 @@ TEST(wildcards_and_links_lead_into_snapshots)
     make_link(&g, "/", "latest", "in/.snap/tuesday");
     rig_put(&g, "/in/a", "live\n");
     T_OK(rig_submit(&g, "x", "input: /in/.snap/*/a /latest/[a]\nreduce: @count\n"));
-    gives(&g, "new\t2\nold\t1\n");
+    gives(&g, "new\t1\nold\t1\n");
+    T_OK(rig_submit(&g, "x", "input: /latest/[a] /in/a\nreduce: @count\n"));
+    gives(&g, "live\t1\nnew\t1\n");
     is_refused(&g, "input: /in/.snap/mondy/a\nmap: cat\n", "there is /in/.snap/monday");
     is_refused(&g, "input: /in/.snap/hidden/a\nmap: cat\n", "matches no file");
     rig_end(&g);
@@ -155,7 +157,7 @@ TEST(a_job_may_not_enter_a_snapdir_that_its_user_may_not)
     is_refused(&g, "input: /in/.snap/monday/a\nmap: cat\n", "/in/.snap: uid");
     is_refused(&g, "input: /in/a\nfiles: /in/.snap/monday/a\nmap: cat\n", "may not read it");
     is_refused(&g, "input: /in/mine/.snap/monday/../a\nmap: cat\n", "matches no file");
-    is_refused(&g, "input: /in/mine/.snap/monday/up\nmap: cat\n", "matches no file");
+    is_refused(&g, "input: /in/mine/.snap/monday/up\nmap: cat\n", "which is not there");
     rig_end(&g);
 }
 
