@@ -35,7 +35,7 @@ static void free_place(void *place)
 static struct place *make_place(struct walk *w, char *path, const struct volume_location *at)
 {
     struct place *p = g_malloc(sizeof *p + w->n_next * sizeof p->states[0]);
-    *p = (struct place){.w = w, .path = path, .at = *at, .in_output = w->in_output, .n = w->n_next};
+    *p = (struct place){.w = w, .path = path, .at = *at, .origin = w->origin, .in_output = w->in_output, .unnamed = w->unnamed, .n = w->n_next};
     memcpy(p->states, w->next, w->n_next * sizeof p->states[0]);
     w->n_next = 0;
     w->bytes += place_bytes(p);
@@ -50,6 +50,15 @@ static void skip(struct walk *w, char *path, enum glob_skip why)
 }
 
 /* --- matching --------------------------------------------------------------------------------- */
+
+/* `[[]` only spells a bracket. */
+static bool is_spelled_out(const char *part)
+{
+    for (const char *p = part; (p = strpbrk(p, "*?[")); p += 3)
+        if (*p != '[' || !p[1] || p[2] != ']')
+            return false;
+    return true;
+}
 
 static void add_state(struct walk *w, unsigned state)
 {
@@ -67,19 +76,20 @@ static struct place *match(struct walk *w, const struct place *dir, const char *
                            const struct volume_location *at, bool *ret_link)
 {
     const struct volume_attr *attr = &at->attr;
+    const bool hides = is_hidden(w, name, attr);
     bool hidden = false;
     for (unsigned i = 0; i < dir->n && dir->states[i] < w->n_parts; i++) {
         unsigned s = dir->states[i];
         const char *part = w->parts[s];
         if (strcmp(part, "**") == 0) {
-            if (*name != '.' && S_ISDIR(attr->mode))
+            if (!hides && S_ISDIR(attr->mode))
                 add_state(w, s);
-            hidden |= *name == '.' && S_ISDIR(attr->mode);
-            *ret_link |= *name != '.' && S_ISLNK(attr->mode);
+            hidden |= hides && S_ISDIR(attr->mode);
+            *ret_link |= !hides && S_ISLNK(attr->mode);
+        } else if (hides && is_wild(part) && part[*part == '\\'] != *name) {
+            hidden |= fnmatch(part, name, 0) == 0 && (s + 1 == w->n_parts || S_ISDIR(attr->mode));
         } else if (is_wild(part) ? fnmatch(part, name, FNM_PERIOD) == 0 : strcmp(part, name) == 0) {
             add_state(w, s + 1);
-        } else if (*name == '.' && is_wild(part)) {
-            hidden |= fnmatch(part, name, 0) == 0 && (s + 1 == w->n_parts || S_ISDIR(attr->mode));
         }
     }
     if (w->n_next)
@@ -110,15 +120,16 @@ static bool take(void *arg, const char *name, const struct volume_location *at)
 {
     struct listing *l = arg;
     struct place *p = NULL;
+    const bool hidden = is_hidden(l->w, name, &at->attr);
     bool link = false;
     l->step.names++;
     l->step.digest +=
         hash_mix(mr_hash((const uint8_t *)name, strlen(name)), at->attr.ino ^ MR_HASH_A);
     if (!l->all)
         p = match(l->w, l->dir, name, at, &link);
-    else if (*name == '.')
+    else if (hidden)
         skip(l->w, join(l->dir->path, name), GLOB_SKIP_HIDDEN);
-    if (!p && (link || (l->all && *name != '.'))) /* in no state: it is only looked at */
+    if (!p && (link || (l->all && !hidden))) /* in no state: it is only looked at */
         p = make_place(l->w, join(l->dir->path, name), at);
     if (p)
         g_ptr_array_add(l->found, p);
@@ -191,8 +202,10 @@ static void note_hint(struct walk *w, const struct place *dir, const char *part)
 
 /* --- walking ---------------------------------------------------------------------------------- */
 
-static int add_file(struct walk *w, const char *path, const struct volume_location *at)
+static int add_file(struct walk *w, const struct place *p)
 {
+    const char *path = p->path;
+    const struct volume_location *at = &p->at;
     const struct volume_attr *attr = &at->attr;
     w->matched++;
     w->has_data |= attr->size > 0;
@@ -209,7 +222,8 @@ static int add_file(struct walk *w, const char *path, const struct volume_locati
     w->bytes += strlen(path);
     g_hash_table_add(w->seen, (gpointer)(uintptr_t)f.path);
     g_array_append_val(w->out, f);
-    w->of_output += w->in_output;
+    g_array_append_val(w->origins, p->origin);
+    w->of_output += w->in_output || p->into_output;
     return 0;
 }
 
@@ -228,7 +242,8 @@ static bool is_broken(const struct walk *w, const char *link, const char *target
 
 static void pass_through(void *place, const struct volume_location *dir)
 {
-    const struct place *link = place;
+    struct place *link = place;
+    link->into_output |= !link->w->q->rules.old && is_output(link->w, dir);
     observe(link->w, dir, X_OK);
 }
 
@@ -239,6 +254,8 @@ static int follow(struct walk *w, struct place *p)
     if (strlen(p->path) > PATH_MAX_)
         return errmsg_set(w->msg, -ERR_CONFIG, "input: %s matches a path of more than %d bytes",
                           w->pattern, PATH_MAX_);
+    if (S_ISLNK(p->at.attr.mode))
+        p->origin.way = WAY_LINK;
     int no = S_ISLNK(p->at.attr.mode) ? location_follow(w->v, w->who, p->path, pass_through, p, &p->at) : 0;
     if (no != -ENOENT)
         return no < 0 ? glob_fail(w, -no, p->path) : 1;
@@ -250,38 +267,46 @@ static int follow(struct walk *w, struct place *p)
                           "input: %s is a symbolic link to %s, which jobs cannot find: they see "
                           "nothing above the mount point (make it relative: ln -sr)",
                           p->path, target);
+    if (!w->q->rules.passes_broken_links && !p->into_output)
+        return errmsg_set(w->msg, -ERR_CONFIG,
+                          "input: %s is a symbolic link to %s, which is not there (repair or remove "
+                          "the link, or write skip-bad: 1)",
+                          p->path, target);
     skip(w, g_strdup(p->path), GLOB_SKIP_LINK);
     return 0;
 }
 
-/* In raftfs-run only the path can tell, because each lookup gives a new inode. */
-static bool is_output(const struct walk *w, const struct place *p)
+/* True if it is the job's own, and not to be read. */
+static bool leave_out(struct walk *w, const struct place *p)
 {
-    return w->output && !p->at.snapshot &&
-           (p->at.attr.ino == w->output || strcmp(p->path, w->q->output) == 0);
+    const bool output = !p->in_output && (p->into_output || is_output(w, &p->at));
+    if (!output && p->at.attr.ino != w->q->job_dir)
+        return false;
+    if (!w->q->skips_own && (!p->unnamed || w->q->rules.old))
+        return false;
+    if (output && !w->q->skips_own)
+        skip(w, g_strdup(p->path), GLOB_SKIP_OUTPUT);
+    w->skipped_own = true;
+    return true;
 }
 
-static bool is_left_out(const struct walk *w, const struct place *p)
-{
-    return w->q->skips_own && (is_output(w, p) || p->at.attr.ino == w->q->job_dir);
-}
-
-/* Handles a name where the pattern ends. */
+/* Handles a name where the pattern ends. 1: it is a directory that is skipped. */
 static int add_entry(struct walk *w, const struct place *p)
 {
-    if (S_ISREG(p->at.attr.mode))
-        return add_file(w, p->path, &p->at);
-    if (is_left_out(w, p))
+    if (leave_out(w, p))
         return 0;
+    if (S_ISREG(p->at.attr.mode))
+        return add_file(w, p);
     skip(w, g_strdup(p->path), S_ISDIR(p->at.attr.mode) ? GLOB_SKIP_DIRECTORY : GLOB_SKIP_SPECIAL);
     if (S_ISDIR(p->at.attr.mode) && !w->deeper && !strstr(w->pattern, "**"))
         w->deeper = g_strdup(p->path);
-    return 0;
+    return S_ISDIR(p->at.attr.mode);
 }
 
 static int add_directory(struct walk *w, const struct place *dir)
 {
     GPtrArray *all;
+    w->unnamed = true;
     int rc = list(w, dir, true, &all);
     if (rc < 0)
         return rc;
@@ -290,6 +315,8 @@ static int add_directory(struct walk *w, const struct place *dir)
         rc = follow(w, all->pdata[i]);
         if (rc > 0)
             rc = add_entry(w, all->pdata[i]);
+        if (rc > 0 && !w->q->rules.passes_subdirectories)
+            g_ptr_array_add(w->subdirectories, TAKE(all->pdata[i]));
     }
     g_ptr_array_unref(all);
     return MIN(rc, 0);
@@ -300,7 +327,7 @@ static void pass_link(struct walk *w, struct place *p)
 {
     if (location_find(w->v, w->who, p->path, false, &p->at) < 0)
         skip(w, g_strdup(p->path), GLOB_SKIP_LINK);
-    else if (S_ISDIR(p->at.attr.mode) && !is_left_out(w, p))
+    else if (S_ISDIR(p->at.attr.mode) && !leave_out(w, p))
         skip(w, g_strdup(p->path), GLOB_SKIP_DIRECTORY);
 }
 
@@ -376,17 +403,15 @@ static bool is_refused_job(const struct walk *w, const struct place *dir)
 static int look_into(struct walk *w, const struct place *dir)
 {
     int rc = 0;
-    if (is_left_out(w, dir)) {
-        w->skipped_own = true;
+    if (leave_out(w, dir) || is_refused_job(w, dir))
         return 0;
-    }
-    if (is_refused_job(w, dir))
-        return 0;
-    w->in_output = dir->in_output || is_output(w, dir);
+    w->in_output = dir->in_output || dir->into_output || is_output(w, &dir->at);
+    w->origin = (struct origin){dir->at.attr.ino, MIN(dir->origin.way, WAY_BELOW_LINK)};
     if (is_end(w, dir) && !w->stars)
         rc = add_directory(w, dir);
     if (rc < 0 || dir->states[0] == w->n_parts)
         return rc;
+    w->unnamed = dir->unnamed || dir->n > 1 || !is_spelled_out(w->parts[dir->states[0]]);
     return dir->n > 1 || is_wild(w->parts[dir->states[0]]) ? search(w, dir) : enter(w, dir);
 }
 
@@ -429,7 +454,8 @@ static int expand(struct walk *w, const char *pattern, const struct volume_attr 
     w->pattern = pattern;
     w->stars = strchr(pattern, '*') != NULL;
     w->matched = 0;
-    w->has_data = w->in_output = w->skipped_own = false;
+    w->has_data = w->in_output = w->unnamed = w->skipped_own = false;
+    w->origin = (struct origin){0};
     g_free(TAKE(w->hint));
     g_free(TAKE(w->deeper));
     if (strlen(pattern) > PATH_MAX_)
@@ -460,6 +486,8 @@ static int expand_all(struct walk *w, const struct glob_request *q, uint64_t *re
         rc = expand(w, q->patterns->pdata[i], &root);
         if (rc < 0)
             return rc;
+        if (i == 0)
+            w->of_first = w->out->len;
         if (q->all_empty) {
             *ret_empty += !w->matched;
             continue;
@@ -474,7 +502,7 @@ static int expand_all(struct walk *w, const struct glob_request *q, uint64_t *re
             unread = TAKE(w->deeper);
         }
     }
-    return unread ? -ERR_CONFIG : 0;
+    return unread ? -ERR_CONFIG : glob_check_subdirectories(w);
 }
 
 static void count_skipped(const struct walk *w, uint64_t counts[GLOB_SKIPS])
@@ -483,11 +511,28 @@ static void count_skipped(const struct walk *w, uint64_t counts[GLOB_SKIPS])
     gpointer path, why;
     for (guint i = 0; i < w->out->len; i++)
         counts[GLOB_SKIP_EMPTY] += g_array_index(w->out, struct glob_file, i).size == 0;
-    counts[GLOB_REPEATED] = glob_count_repeated(w->out);
     counts[GLOB_OWN_OUTPUT] = w->of_output;
     g_hash_table_iter_init(&it, w->skipped);
     while (g_hash_table_iter_next(&it, &path, &why))
         counts[GPOINTER_TO_UINT(why)] += !g_hash_table_contains(w->seen, path);
+}
+
+/* A script can use $MR_OUT unseen. Without a reduce, nothing adds up what it makes of two names. */
+static bool has_result_for_each_name(const struct spec *s)
+{
+    return s->each == EACH_FILE ||
+           (!s->pack && spec_runs(&s->map) && spec_has_out_dir(s) &&
+            (strstr(s->map.text, "MR_OUT") || (s->files->len && !s->reduce.text)));
+}
+
+struct glob_rules glob_rules_of(const struct spec *s, bool again)
+{
+    if (s->old_rules)
+        return (struct glob_rules){true, true, true, true};
+    return (struct glob_rules){.passes_subdirectories = again,
+                               .passes_broken_links = again || s->skip_bad,
+                               .reads_aliases = has_result_for_each_name(s),
+                               .joins = s->reduce.builtin == BUILTIN_JOIN};
 }
 
 int glob_list(const struct glob_request *q, struct glob_listing *ret, struct errmsg *msg)
@@ -500,6 +545,8 @@ int glob_list(const struct glob_request *q, struct glob_listing *ret, struct err
         .a = &l.arena,
         .out = l.files,
         .steps = l.steps,
+        .origins = g_array_new(FALSE, FALSE, sizeof(struct origin)),
+        .subdirectories = g_ptr_array_new_with_free_func(free_place),
         .seen = g_hash_table_new(g_str_hash, g_str_equal),
         .skipped = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL),
         .until_ms = clock_mono_ms() + q->time_ms,
@@ -508,7 +555,10 @@ int glob_list(const struct glob_request *q, struct glob_listing *ret, struct err
         .todo = g_ptr_array_new_with_free_func(free_place),
     };
     int rc = expand_all(&w, q, &l.skipped[GLOB_SKIP_PATTERN]);
+    glob_settle_repeats(&w, l.skipped);
     count_skipped(&w, l.skipped);
+    g_array_unref(w.origins);
+    g_ptr_array_unref(w.subdirectories);
     g_free(w.hint);
     g_free(w.deeper);
     g_ptr_array_unref(w.todo);

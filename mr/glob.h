@@ -6,6 +6,8 @@
  * directories. A pattern without `*` that names a directory means the regular files in it. Each file
  * counts once, in the order of the patterns, then by name: files of a directory before those below
  * it. A component `.snap` leads to the snapshots of a directory, as in a mount; no wildcard matches it.
+ * A directory `_temporary` is hidden like a name with a dot, and no wildcard enters the job's own output.
+ * A symbolic link adds no file that is there already.
  *
  * Each directory is read once for a pattern, however many `**` it has, and nothing is kept of names
  * that do not match: the patterns and the names are other people's.
@@ -15,6 +17,7 @@
 #include "cluster/base/arena.h"
 #include "cluster/base/err.h"
 #include "mr/source.h"
+#include "mr/spec/spec.h"
 
 #define GLOB_FILES_MAX 1000000
 
@@ -32,12 +35,14 @@ struct glob_file {
 
 /* What the patterns come across and leave out on purpose. */
 enum glob_skip {
-    GLOB_SKIP_HIDDEN,    /* a name that would match without its leading dot */
+    GLOB_SKIP_HIDDEN,    /* a name that would match if it were not hidden */
     GLOB_SKIP_DIRECTORY, /* where a pattern ends, or a link to one that `**` does not follow */
     GLOB_SKIP_LINK,      /* to a file that is not there */
     GLOB_SKIP_SPECIAL,   /* a device, FIFO or socket */
     GLOB_SKIP_PATTERN,   /* that matches no file, with `some_empty` */
     GLOB_SKIP_EMPTY,     /* a file without contents; it is listed, but gets no task */
+    GLOB_SKIP_ALIAS,     /* a name that a symbolic link gives to a file of the input */
+    GLOB_SKIP_OUTPUT,    /* the job's own, where a wildcard leads to it; not with `skips_own` */
     GLOB_REPEATED,       /* not left out: a further name of a file */
     GLOB_OWN_OUTPUT,     /* not left out: a file in `output` */
     GLOB_DELETED,        /* not found, but added by a resume (mr/finished_files.h) */
@@ -52,6 +57,18 @@ struct glob_observer {
     void *ctx;
 };
 
+/* What is no error, and what is read again. */
+struct glob_rules {
+    bool old;                   /* mr/rules.h */
+    bool passes_subdirectories; /* that hold data, of a directory that is an input */
+    bool passes_broken_links;
+    bool reads_aliases; /* each name of a file has a result of its own */
+    bool joins;         /* the first pattern and the others may have the same file */
+};
+
+/* again: it is an update or a resume, before which people move finished files away. */
+struct glob_rules glob_rules_of(const struct spec *s, bool again);
+
 struct glob_request {
     struct volume *volume; /* the base volume (mr/source.h) */
     const struct volume_caller *who;
@@ -63,6 +80,7 @@ struct glob_request {
     fs_ino job_dir;     /* or 0 */
     bool skips_own;     /* these two directories are left out, and not counted */
     bool all_empty;     /* no pattern needs to match a file */
+    struct glob_rules rules;
     struct glob_observer observer; /* or {0} */
 };
 
@@ -83,8 +101,8 @@ struct glob_listing {
 };
 
 /* -ERR_CONFIG with a text that names the pattern or the path: it matches nothing, permission is
- * denied, a link leads out of the file system. -ERR_TOO_BIG, with a text, too: it takes longer than
- * time_ms. Other errors are the volume's. */
+ * denied, a link is broken or leads out of the file system, a subdirectory would stay unread.
+ * -ERR_TOO_BIG, with a text, too: it takes longer than time_ms. Other errors are the volume's. */
 NODISCARD int glob_list(const struct glob_request *q, struct glob_listing *ret, struct errmsg *msg);
 void glob_listing_finish(struct glob_listing *l);
 /* The same as glob_list for the files alone. *ret: of struct glob_file, paths in the arena. */

@@ -54,6 +54,11 @@ int glob_matches_none(struct walk *w)
             w->msg, -ERR_CONFIG,
             "input: %s matches no file (paths are relative to the mount point: write %s)",
             w->pattern, below);
+    if (w->skipped_own && !w->q->skips_own)
+        return errmsg_set(w->msg, -ERR_CONFIG,
+                          "input: %s matches no file but the job's own output (to read that, name "
+                          "it without wildcards)",
+                          w->pattern);
     if (w->skipped_own)
         return errmsg_set(
             w->msg, -ERR_CONFIG,

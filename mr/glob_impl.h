@@ -7,12 +7,23 @@
 #include "mr/glob.h"
 #include "mr/location.h"
 
+/* Of several names of a file, the most direct one is kept, because links get other targets. */
+enum way { WAY_DIRECT, WAY_BELOW_LINK, WAY_LINK };
+
+struct origin {
+    fs_ino dir; /* that has the name */
+    enum way way;
+};
+
 /* A name that matches so far. */
 struct place {
     struct walk *w;
     char *path;
     struct volume_location at; /* of a symbolic link itself */
+    struct origin origin;
     bool in_output;
+    bool into_output; /* it is a link that leads there */
+    bool unnamed;     /* the pattern does not spell out its path */
     unsigned n;
     uint16_t states[]; /* ascending */
 };
@@ -22,6 +33,9 @@ struct walk {
     const struct volume_caller *who;
     struct arena *a;
     GArray *out, *steps;
+    GArray *origins;           /* of struct origin, one for each of `out` */
+    guint of_first;            /* so many files has the first pattern found */
+    GPtrArray *subdirectories; /* of struct place: in directories that are inputs */
     GHashTable *seen; /* of the paths of files that were found, and directories that were listed */
     GHashTable *skipped; /* path -> enum glob_skip; another pattern may still find it */
     uint64_t until_ms;
@@ -31,7 +45,9 @@ struct walk {
     fs_ino output;      /* 0: it is not there */
     uint64_t of_output; /* files that were found there */
     /* Of one pattern: */
-    bool in_output; /* the directory that is being looked into */
+    bool in_output;       /* the directory that is being looked into */
+    struct origin origin; /* these two are for its entries */
+    bool unnamed;
     bool skipped_own;
     const char *pattern;
     char **parts;
@@ -61,6 +77,18 @@ static inline bool is_wild(const char *part)
     return strpbrk(part, "*?[") != NULL;
 }
 
+/* Spark and Hadoop leave the files of failed attempts in _temporary. */
+static inline bool is_hidden(const struct walk *w, const char *name, const struct volume_attr *attr)
+{
+    return *name == '.' ||
+           (S_ISDIR(attr->mode) && !w->q->rules.old && strcmp(name, "_temporary") == 0);
+}
+
+static inline bool is_output(const struct walk *w, const struct volume_location *at)
+{
+    return w->output && !at->snapshot && at->attr.ino == w->output;
+}
+
 static inline void observe(const struct walk *w, const struct volume_location *at, int mask)
 {
     if (w->q->observer.needs)
@@ -81,5 +109,9 @@ int glob_too_late(struct walk *w);
 int glob_matches_none(struct walk *w);
 int glob_matches_markers(struct walk *w);
 
-/* glob_repeats.c. The names of files with contents, beyond the first of each. */
-uint64_t glob_count_repeated(const GArray *files);
+/* glob_repeats.c. After all patterns: removes the further names that symbolic links give to files with contents. Counts
+ * them, and the further names that stay. */
+void glob_settle_repeats(struct walk *w, uint64_t counts[GLOB_SKIPS]);
+
+/* glob_unread.c. After all patterns: -ERR_CONFIG if one of w->subdirectories holds data that they have left out. */
+NODISCARD int glob_check_subdirectories(struct walk *w);

@@ -85,7 +85,8 @@ static bool add_path(struct input_privacy *p, const struct volume_caller *who, c
         no = location_access(p->volume, &at, bytes_str(path), who, mask);
     if (no == 0)
         needs(p, &at, mask | R_OK);
-    else if (no == -ENOENT || no == -ENOTDIR || no == -EACCES || no == -ELOOP || no == -ENAMETOOLONG)
+    else if (no == -ENOENT || no == -ENOTDIR || no == -EACCES || no == -ELOOP ||
+             no == -ENAMETOOLONG)
         p->closed = false;
     else
         p->error = no;

@@ -58,7 +58,8 @@ static void explain_brackets(struct submit *s, const struct spec *spec, struct e
         if (!strchr(name, '[') || volume_resolve(s->o->v, s->who, name, false, &a) < 0)
             continue;
         GArray *files = g_array_new(FALSE, FALSE, sizeof(struct glob_file));
-        const struct glob_request q = {s->o->v, s->who, &one, LOOK_MS};
+        const struct glob_request q = {s->o->v, s->who, &one, LOOK_MS,
+                                       .rules = glob_rules_of(spec, true)};
         if (glob_inputs(&q, &s->arena, files, NULL) == -ERR_CONFIG)
             errmsg_set(why, -ERR_CONFIG,
                        "input: %s is a file, but as a pattern it matches no file (write [[] for [)",
@@ -94,6 +95,7 @@ static int check_inputs(struct submit *s, const struct spec *spec, struct glob_o
                                    LOOK_MS,
                                    .output = spec->output,
                                    .skips_own = spec->incremental,
+                                   .rules = glob_rules_of(spec, false),
                                    .observer = observer};
     int rc = glob_inputs(&q, &s->arena, files, &why);
     for (guint i = 0; i < files->len && rc == 0; i++)

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The part of fs/volume.h that finds and reads a job's input, over the paths of a mounted directory. So
- * mr/glob.c and its like run here as they are. An inode number is the place of its path in a list.
+ * mr/glob.c and its like run here as they are. An inode number is the place in a list of the first path
+ * by which the file was found.
  */
 #include "mr/local/local.h"
 
@@ -14,23 +15,42 @@
 
 struct volume {
     GPtrArray *paths; /* of char *: FS_ROOT is the first */
+    GHashTable *inos; /* key_of a file -> its number */
 };
 
 struct volume_file {
     int fd;
 };
 
+/* Distinct within a device. It is mixed because GLib takes only the low half. */
+static gpointer key_of(const struct stat *st)
+{
+    const uint64_t odd = UINT64_C(0x9e3779b97f4a7c15);
+    return GSIZE_TO_POINTER(GUINT64_SWAP_LE_BE((st->st_ino ^ st->st_dev * odd) * odd));
+}
+
+/* 0: it has no number yet. */
+static fs_ino number_of(const struct volume *v, const struct stat *st)
+{
+    return GPOINTER_TO_SIZE(g_hash_table_lookup(v->inos, key_of(st)));
+}
+
 struct volume *local_volume_create(const char *root)
 {
     struct volume *v = g_new0(struct volume, 1);
     v->paths = g_ptr_array_new_with_free_func(g_free);
     g_ptr_array_add(v->paths, g_strdup(strcmp(root, "/") == 0 ? "" : root));
+    v->inos = g_hash_table_new(NULL, NULL);
+    struct stat st;
+    if (stat(root, &st) == 0)
+        g_hash_table_insert(v->inos, key_of(&st), GSIZE_TO_POINTER(FS_ROOT));
     return v;
 }
 
 void local_volume_destroy(struct volume *v)
 {
     g_ptr_array_unref(v->paths);
+    g_hash_table_unref(v->inos);
     g_free(v);
 }
 
@@ -72,8 +92,15 @@ static int add(struct volume *v, char *path, bool nofollow, struct volume_attr *
         g_free(path);
         return -no;
     }
-    g_ptr_array_add(v->paths, path);
-    *ret = attr_of(&st, v->paths->len - 1 + FS_ROOT);
+    fs_ino ino = number_of(v, &st);
+    if (ino) {
+        g_free(path);
+    } else {
+        g_ptr_array_add(v->paths, path);
+        ino = v->paths->len - 1 + FS_ROOT;
+        g_hash_table_insert(v->inos, key_of(&st), GSIZE_TO_POINTER(ino));
+    }
+    *ret = attr_of(&st, ino);
     return 0;
 }
 
@@ -92,13 +119,33 @@ int volume_resolve(struct volume *v, const struct volume_caller *who UNUSED, con
     return add(v, g_strconcat(v->paths->pdata[0], path, NULL), nofollow, ret);
 }
 
+/* Only the directories above the target, as far as they have numbers. */
+static void visit_above(struct volume *v, const char *path, path_visit_fn *visit, void *ctx)
+{
+    g_autofree char *whole = g_strconcat(v->paths->pdata[0], path, NULL);
+    char real[PATH_MAX];
+    struct stat st;
+    if (!realpath(whole, real))
+        return;
+    for (char *slash; (slash = strrchr(real, '/'));) {
+        *slash = '\0';
+        const fs_ino dir = stat(real, &st) == 0 ? number_of(v, &st) : 0;
+        if (dir)
+            visit(ctx, &(struct volume_location){attr_of(&st, dir)});
+        if (dir == FS_ROOT)
+            return;
+    }
+}
+
 /* The mount resolves .snap like any directory, so the functions for snapshots have nothing to do. */
 int volume_locate_visiting(struct volume *v, const struct volume_caller *who, const char *path,
-                           bool nofollow, path_visit_fn *visit UNUSED, void *ctx UNUSED,
+                           bool nofollow, path_visit_fn *visit, void *ctx,
                            struct volume_location *ret)
 {
     struct volume_attr attr;
     int no = volume_resolve(v, who, path, nofollow, &attr);
+    if (no == 0 && visit)
+        visit_above(v, path, visit, ctx);
     if (no == 0)
         *ret = (struct volume_location){attr};
     return no;

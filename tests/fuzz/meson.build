@@ -10,7 +10,7 @@ fuzz_targets = {
   'table': [[], [mr_table_dep]],
   'journal': [['../../mr/service/worker/compress.c'], [mr_task_dep]],
   'partial': [[], [mr_task_dep]],
-  'glob': [['../../mr/glob.c', '../../mr/glob_errors.c', '../../mr/glob_repeats.c', '../../mr/location.c'], [mr_base_dep]],
+  'glob': [['../../mr/glob.c', '../../mr/glob_errors.c', '../../mr/glob_repeats.c', '../../mr/glob_unread.c', '../../mr/location.c'], [mr_base_dep]],
   'rows': [['../../fs/acl/acl.c', '../../fs/acl/capability.c', '../../fs/schema/schema.c', '../../fs/schema/siphash.c', '../../mr/schema.c'], [base_dep]],
   # These three replace some functions of the libraries: the linker takes the first definition.
   'spec': [[], [specs_dep, mr_dep, fs_dep, client_dep]],

@@ -31,9 +31,10 @@ struct search {
     struct arena arena;
     struct volume_caller who;
     GPtrArray *patterns, *side; /* the spec's, which nobody changes */
-    const char *output;         /* these three as in struct glob_request */
+    const char *output;         /* these four as in struct glob_request */
     fs_ino job_dir;
     bool skips_own;
+    struct glob_rules rules;
     uint64_t split;
     bool by_lines;                /* `each: line` */
     char mark;                    /* that ends them */
@@ -81,6 +82,7 @@ static int list_files(struct search *x)
         .output = x->output,
         .job_dir = x->job_dir,
         .skips_own = x->skips_own,
+        .rules = x->rules,
         .observer = input_privacy_observer(&x->privacy),
     };
     int rc = listing_take(&q, &x->listing, &x->result.msg);
@@ -265,6 +267,7 @@ static struct search *search_begin(struct coord *c, const struct coord_job *j,
     x->by_lines = j->spec->each == EACH_LINE;
     x->mark = format_mark(&j->spec->format);
     x->update = incremental_has_result(j);
+    x->rules = glob_rules_of(j->spec, x->update || (j->rec.resumed && j->rec.started_ns));
     x->some_empty = incremental_replaces(j);
     x->all_empty = carry_over_applies(j);
     x->compares_since = carry_over_applies(j) && !j->spec->old_rules ? j->rec.started_ns : 0;
