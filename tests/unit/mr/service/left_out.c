@@ -226,7 +226,7 @@ TEST(a_command_that_is_killed_within_a_pipeline_fails_the_job)
     rig_end(&g);
 }
 
-TEST(other_failures_within_a_pipeline_count_only_with_pipefail)
+TEST(no_match_and_a_handled_failure_within_a_pipeline_are_a_success)
 {
     struct rig g;
     rig_begin(&g, 1);

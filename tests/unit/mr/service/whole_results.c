@@ -5,6 +5,8 @@
 #include "mr/service/coord/task_error.h"
 #include "tests/unit/mr/rig.h"
 
+#define HALF "sh -c 'head -n 1; exit 3' | cat\n"
+
 static struct rig g;
 
 static void begin(void)
@@ -31,6 +33,50 @@ static struct spec *parse(const char *keys)
     struct errmsg msg;
     T_OK_MSG(spec_parse("spec", text, strlen(text), &s, &msg), &msg);
     return s;
+}
+
+/* --- pipelines -------------------------------------------------------------------------------- */
+
+TEST(a_failure_before_a_pipe_fails_each_kind_of_command)
+{
+    static const char *const specs[] = {
+        "map: " HALF,
+        "reduce: " HALF,
+        "reduce: cat\ncombine: " HALF,
+        "each: file\nmap: <\"$1\" " HALF,
+        "each: line\nmap: echo \"$1\" | " HALF,
+        "feed: files\nmap: cat in/* | " HALF,
+        "feed: files\nreduce: cat in/* | " HALF,
+        "map: cat\nthen:\ntries: 1\nmap: " HALF,
+        "cpu: 1m\nmap: true; " HALF "  true\n",
+    };
+    begin();
+    for (size_t i = 0; i < ARRAY_LEN(specs); i++) {
+        const char *error = finish(specs[i], "failed");
+        T_CONTAINS(error, "exit status 3 of \"");
+        T_CONTAINS(error, "exit 3'\" (if that is no failure, write ok-exit: 0 3)");
+    }
+    rig_end(&g);
+}
+
+TEST(ok_exit_and_pipefail_no_allow_a_failure_before_a_pipe)
+{
+    begin();
+    assert_string_equal(finish("ok-exit: 0 3\nmap: " HALF, "done"), "1\n");
+    assert_string_equal(finish("pipefail: no\nmap: " HALF, "done"), "1\n");
+    T_CONTAINS(finish("pipefail: no\nmap: no-such | cat\n", "failed"), "command not found");
+    T_CONTAINS(finish("ok-exit: 0 1\nmap: false | grep 1\n", "failed"), "exit status 1 of \"false\"");
+    rig_end(&g);
+}
+
+TEST(skip_bad_finds_what_fails_before_a_pipe)
+{
+    begin();
+    assert_string_equal(finish("skip-bad: 1\nmap: awk '$1 == 0 { exit 2 } 1' | sort -r\n", "done"), "2\n1\n");
+    T_CONTAINS(rig_read(&g, "/jobs/x/skipped"), "exit status 2\t0\n");
+    assert_string_equal(finish("skip-bad: 1\neach: line\nmap: awk \"BEGIN { print $1; exit !$1 }\" | cat\n", "done"),
+                        "1\n2\n");
+    rig_end(&g);
 }
 
 /* --- reduces ---------------------------------------------------------------------------------- */
