@@ -11,7 +11,7 @@
 
 /* sh reports only the status of a pipeline's last command. Returns an equivalent script that exits
  * with 126 or 127 if an earlier command does, because it is missing or not executable, and with 137 if
- * one crashes or is killed. g_free. */
+ * one crashes or is killed. For `pipefail: no`; the default is mr/task/process/pipe_guard.h. g_free. */
 char *pipeline_guard(const char *text);
 
 /* True if the text runs only standard filters, such as awk and cut, and does not use the

@@ -178,6 +178,8 @@ static void watch_pipeline(const struct spec *s, char **command)
 
 static void prepare_commands(struct spec *s)
 {
+    if (pipe_guard_applies(s)) /* command_run sees to it */
+        return;
     if (spec_runs(&s->map))
         watch_pipeline(s, &s->map.text);
     if (spec_runs(&s->reduce))

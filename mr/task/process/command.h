@@ -32,9 +32,15 @@ struct command_limits {
     const struct spec *guarded;   /* for pipe_guard_init; borrowed */
 };
 
+/* If not, pipeline.h or bash judges its pipelines. */
+static inline bool pipe_guard_applies(const struct spec *s)
+{
+    return !s->old_rules && !s->own_pipefail;
+}
+
 static inline struct command_limits command_limits_of(const struct spec *s)
 {
-    return (struct command_limits){s->memory, s->cpu_s, s->disk, !s->own_disk};
+    return (struct command_limits){s->memory, s->cpu_s, s->disk, !s->own_disk, pipe_guard_applies(s) ? s : NULL};
 }
 
 /* Limits this process. */
