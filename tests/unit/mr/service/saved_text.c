@@ -36,6 +36,20 @@ static void put_converted(const char *text, const char *encoding)
     rig_write(&g, "/t", converted, n);
 }
 
+/* Compresses each `step` bytes by themselves. */
+static void put_members(GString *text, size_t step)
+{
+    static char file[KIB(64)];
+    unsigned at = 0;
+    for (size_t from = 0; from < text->len; from += step) {
+        unsigned n = sizeof file - at;
+        T_OK(BZ2_bzBuffToBuffCompress(file + at, &n, text->str + from,
+                                      (unsigned)MIN(step, text->len - from), 1, 0, 0));
+        at += n;
+    }
+    rig_write(&g, "/t", file, at);
+}
+
 /* --- encodings -------------------------------------------------------------------------------- */
 
 TEST(words_are_the_same_in_each_encoding_of_unicode)
@@ -48,6 +62,14 @@ TEST(words_are_the_same_in_each_encoding_of_unicode)
         put_converted(text->str, encodings[i]);
         assert_string_equal(run(WORDS "split: 300K\n"), "grün\t80000\n𐐨\t40000\n");
     }
+    rig_end(&g);
+}
+
+TEST(a_word_is_the_same_with_detached_accents)
+{
+    rig_begin(&g, 1);
+    rig_put(&g, "/t", "grün GRU\u0308N \u2764\ufe0fgru\u0308n\n");
+    assert_string_equal(run(WORDS), "grün\t3\n");
     rig_end(&g);
 }
 
@@ -90,6 +112,48 @@ TEST(lines_that_end_with_cr_get_a_warning_with_the_remedy)
     run("input: /t\nmap: @grep two\n");
     T_CONTAINS(rig_cat(&g, "x", "status"), "encoding: bytes");
     assert_string_equal(run("input: /t\nmap: @grep two\nencoding: bytes\n"), "two\n");
+    rig_end(&g);
+}
+
+/* --- what spreadsheets add -------------------------------------------------------------------- */
+
+/* 1000 empty rows between the data, and 1000 below it. */
+static GString *padded_table(const char *header, const char *row, const char *empty)
+{
+    GString *text = g_string_new(header);
+    repeat(text, empty, 1000);
+    g_string_append(text, row);
+    repeat(text, empty, 1000);
+    return text;
+}
+
+TEST(only_the_empty_rows_below_the_data_are_left_out_in_any_split)
+{
+    g_autoptr(GString) csv = padded_table("sep=,\r\na,b\r\n", "x,1\r\n", ",\r\n");
+    g_autoptr(GString) tsv = padded_table("a\tb\r\n", "x\t1\r\n", "\t\r\n");
+    rig_begin(&g, 1);
+    rig_put(&g, "/t", g_string_append(csv, "\r\n,")->str);
+    assert_string_equal(run(COUNT "format: csv\n"), ",1000\nx,1\n");
+    assert_string_equal(run(COUNT "format: csv\n" SMALL), ",1000\nx,1\n");
+    assert_int_equal(rig_counter(&g, "x", "raftfs\tskipped-blank-lines"), 1003);
+    rig_put(&g, "/t", tsv->str);
+    assert_string_equal(run(COUNT "format: tsv\n" SMALL), "\t1000\nx\t1\n");
+    put_members(tsv, 50);
+    assert_string_equal(run(COUNT "format: tsv\n" SMALL), "\t1000\nx\t1\n");
+    rig_end(&g);
+}
+
+TEST(an_appended_row_makes_rows_of_the_empty_ones_above_it)
+{
+    g_autoptr(GString) text = g_string_new("a,b\r\n");
+    repeat(text, "x,123456789\r\n", 20000);
+    repeat(text, ",\r\n", 30000);
+    rig_begin(&g, 1);
+    rig_put(&g, "/t", text->str);
+    assert_string_equal(run(COUNT "format: csv\nsplit: 32K\nevery: 100ms\n"), "x,20000\n");
+    rig_append(&g, "/t", "y,1\r\n");
+    T_EVENTUALLY(strstr(rig_output(&g, "x"), "y,1") != NULL);
+    assert_string_equal(rig_output(&g, "x"), ",30000\nx,20000\ny,1\n");
     rig_end(&g);
 }
 
