@@ -63,6 +63,8 @@ enum task_frame {
     TASK_AT = 'o',    /* u64: where in the file the next data begins; for `skip-bad` and tables */
     TASK_PIECE = 'p', /* u32 offset in the shared memory, u32 length: the same as DATA */
     TASK_BINARY = 'y', /* after the data: that was a binary file, not lines (mr/base/binary.h) */
+    /* After the data of a table: more than padding follows in the file (mr/table/padding.h). Not under the old rules. */
+    TASK_ROW_FOLLOWS = 'u',
     TASK_SEGMENT_END = 'e',
     TASK_RUN = 'r', /* u64 offset, u64 bytes, and u32 descriptor unless 4: a section to merge */
     TASK_END = 'z',

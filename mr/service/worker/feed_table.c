@@ -12,6 +12,7 @@
 #include <inttypes.h>
 #include <string.h>
 #include "mr/base/record.h"
+#include "mr/table/padding.h"
 #include "mr/table/quote_state.h"
 #include "mr/table/reader.h"
 #include "mr/table/text_form.h"
@@ -121,6 +122,27 @@ static int feed_csv(struct feeder *f, struct volume_file *file, const struct spl
 
 /* --- any table -------------------------------------------------------------------------------- */
 
+/* Tells the task whether the empty rows that its split may end with are rows. The scan begins within the split's
+ * last line. If that has any data, it ends at once, and its answer does not matter. */
+static int tell_what_follows(struct feeder *f, struct volume_file *file,
+                             const struct split_record *s, const struct text_form *form)
+{
+    struct padding_scan scan = {form->dialect.sep};
+    if (s->end >= s->size || f->a->sampling || !table_from_spreadsheet(&f->a->spec->table))
+        return 0;
+    uint64_t at = MAX(s->end - 1, form->mark_bytes);
+    for (size_t most = FS_BLOCK; at < s->size && !scan.other && !attempt_stopped(f->a);
+         most = FEED_CHUNK) {
+        struct bytes text = BYTES_NONE;
+        int rc = feed_read_private(f, file, s, at, MIN(s->size - at, most - at % FS_BLOCK), &text);
+        if (rc < 0)
+            return rc;
+        padding_scan_feed(&scan, text);
+        at += text.n;
+    }
+    return scan.other ? feed_frame(f, TASK_ROW_FOLLOWS, NULL, 0) : 0;
+}
+
 int feed_table(struct feeder *f, struct volume_file *file, const struct split_record *s,
                bool begins_segment)
 {
@@ -145,9 +167,10 @@ int feed_table(struct feeder *f, struct volume_file *file, const struct split_re
         return feed_members(f, file, s);
     struct text_form form = text_form_of(&spec->table, head);
     if (text_form_splits(&form)) {
-        if (spec->table.syntax != TABLE_CSV)
-            return feed_lines(f, file, s);
-        return feed_csv(f, file, s, &form, text_form_title_end(&form, &spec->table, head));
+        rc = spec->table.syntax == TABLE_CSV
+                 ? feed_csv(f, file, s, &form, text_form_title_end(&form, &spec->table, head))
+                 : feed_lines(f, file, s);
+        return rc ? rc : tell_what_follows(f, file, s, &form);
     }
     /* The first split reads it all. But an incremental job does not run that one again when the file
      * grows, so there the task gets the bytes, and refuses them. */

@@ -68,6 +68,19 @@ static int emit_words(struct map_builtin *m, const struct bytes *words, size_t n
     return rc;
 }
 
+/* A word is the same whether or not its accents are characters of their own. */
+static int emit_composed(struct map_builtin *m, const struct bytes *words, size_t n,
+                         const uint8_t *end, struct errmsg *msg)
+{
+    int rc = 0;
+    for (size_t i = 0; i < n && rc == 0; i++) {
+        g_autofree char *composed = words_compose(words[i]);
+        const struct bytes word = composed ? bytes_str(composed) : words[i];
+        rc = emit_words(m, &word, 1, composed ? word.p + word.n : end, msg);
+    }
+    return rc;
+}
+
 /* Memory can be read up to `end`. */
 static int find_words(struct map_builtin *m, const uint8_t *p, size_t n, const uint8_t *end,
                       struct errmsg *msg)
@@ -79,7 +92,8 @@ static int find_words(struct map_builtin *m, const uint8_t *p, size_t n, const u
     for (size_t k; rc == 0 && (k = words_next(&w));) {
         for (size_t i = 0; i < k; i++)
             words[i] = bytes_of(p + w.edges[2 * i], w.edges[2 * i + 1] - w.edges[2 * i]);
-        rc = emit_words(m, words, k, end, msg);
+        rc = w.edges[0] < w.detached_end ? emit_composed(m, words, k, end, msg)
+                                         : emit_words(m, words, k, end, msg);
     }
     return rc;
 }

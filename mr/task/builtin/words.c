@@ -11,8 +11,9 @@
 #endif
 #include "mr/base/utf8.h"
 
-#define SIGMA       0x3a3
-#define FINAL_SIGMA 0x3c2
+#define SIGMA        0x3a3
+#define FINAL_SIGMA  0x3c2
+#define COMPOSED_MAX KIB(1) /* glib takes quadratic time, and no real word is so long */
 
 /* --- beyond ASCII ----------------------------------------------------------------------------- */
 
@@ -25,6 +26,12 @@ static bool is_in_word(gunichar c, bool follows_word)
     const unsigned marks = 1u << G_UNICODE_SPACING_MARK | 1u << G_UNICODE_ENCLOSING_MARK |
                            1u << G_UNICODE_NON_SPACING_MARK;
     return (letters | (follows_word ? marks : 0)) >> g_unichar_type(c) & 1;
+}
+
+/* The accents, voicing marks of kana and parts of Hangul that some systems store apart from their letter. */
+static bool is_detached(gunichar c)
+{
+    return (c >= 0x300 && c < 0x370) || (c >= 0x1160 && c < 0x1200) || c == 0x3099 || c == 0x309a;
 }
 
 /* Completes the bits of the 64 bytes at w->at. high: those of the bytes above 127. */
@@ -45,6 +52,8 @@ static __attribute__((noinline)) uint64_t add_other_letters(struct words *w, uin
         if (!n || !is_in_word(c, i ? bits >> (i - 1) & 1 : w->inside))
             continue;
         bits |= own << i;
+        if (is_detached(c))
+            w->detached_end = w->at + i + n;
         w->overhang = i + n > 64 ? own >> (64 - i) : 0;
     }
     return bits;
@@ -89,6 +98,18 @@ bool words_fold_beyond_ascii(struct bytes text, GByteArray *ret)
     if (from > text.p)
         g_byte_array_append(ret, from, (guint)(end - from));
     return from > text.p;
+}
+
+char *words_compose(struct bytes word)
+{
+    const uint8_t *end = word.p + word.n;
+    unsigned n;
+    for (const uint8_t *p = word.p; (p = utf8_skip_ascii(p, end)) < end; p += n)
+        if (is_detached(character_at(p, end, &n)))
+            return word.n > COMPOSED_MAX
+                       ? NULL
+                       : g_utf8_normalize((const char *)word.p, (gssize)word.n, G_NORMALIZE_NFC);
+    return NULL;
 }
 
 /* --- blocks ----------------------------------------------------------------------------------- */
@@ -229,7 +250,7 @@ void words_init(struct words *w, const uint8_t *text, size_t n, bool only_ascii)
     w->vectors = have_avx2();
     w->inside = false;
     w->only_ascii = only_ascii;
-    w->overhang = 0;
+    w->overhang = w->detached_end = 0;
 }
 
 size_t words_next(struct words *w)

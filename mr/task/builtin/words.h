@@ -23,6 +23,7 @@ struct words {
     bool inside;  /* text[at - 1] is a letter */
     bool only_ascii;
     uint64_t overhang; /* the bits of the bytes from `at` on that complete a letter */
+    size_t detached_end; /* words that begin from here on have not needed words_compose so far */
     size_t n_edges;
     uint32_t edges[2 * WORDS_BATCH + 8]; /* where words begin and end, in turns */
 };
@@ -32,6 +33,9 @@ struct words {
 bool words_fold(uint8_t *text, size_t n);
 /* Sets ret to the text with the other letters small. False: there is none to change, and ret is empty. */
 bool words_fold_beyond_ascii(struct bytes text, GByteArray *ret);
+
+/* The word with its accents joined to their letters (NFC); g_free. NULL: it needs no change. */
+char *words_compose(struct bytes word);
 
 /* only_ascii: letters are A-Za-z. */
 void words_init(struct words *w, const uint8_t *text, size_t n, bool only_ascii);

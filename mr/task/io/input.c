@@ -95,6 +95,10 @@ static int next_sent(struct input *in, input_reserve *reserve, void *ctx, struct
         rc = read_packed(in, &type, &n);
     if (rc == 0 && type == TASK_AT && n == 8)
         rc = read_place(in, &type, &n);
+    if (rc == 0 && type == TASK_ROW_FOLLOWS && n == 0) {
+        in->beyond.other = true;
+        rc = task_read_head(in->t, &type, &n);
+    }
     if (rc == 0 && type == TASK_BINARY && n == 0) {
         in->t->one_record = true;
         rc = task_read_head(in->t, &type, &n);
