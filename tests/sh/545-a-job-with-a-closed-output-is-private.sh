@@ -98,7 +98,7 @@ is_denied powerless /jobs/late/out && is_denied nobody /jobs/late/out
 expect_fail nobody cat mnt/jobs/late/out/part-00000 -- 'Permission denied'
 
 say "status quotes no input to others"
-tar cf mnt/in/secret.tar spec && run warns 'map: wc -l' 'output: /home/warns'
+tar cf mnt/in/secret.tar spec && run warns 'feed: files' 'split: file' 'map: cat in/* | wc -l' 'output: /home/warns'
 owner grep -q '^warning.*secret' mnt/jobs/warns/status || fail "no warning"
 same "$(stranger grep -e ^warning -e secret mnt/jobs/warns/status)" "warning   (private)" "the warning"
 unmount "$T/mnt" || fail "unmount"

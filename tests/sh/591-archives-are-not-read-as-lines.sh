@@ -18,7 +18,7 @@ for format in v7 ustar gnu pax; do
     for file in plain packed; do
         fails_with "/$file is a tar archive" "input: /$file" 'map: @grep 7'
         fails_with "/$file is a tar archive" "input: /$file" 'format: csv' 'map: @select 1'
-        run "input: /$file" 'map: grep -a 7' >/dev/null 2>err && grep -q "warning: /$file is a tar" err || fail "grep: $(cat err)"
+        fails_with "/$file is a tar archive" "input: /$file" 'map: grep -a 7'
         same "$(run "input: /$file" 'split: 4K' 'map: cksum')" "$(cksum <plain)" "$format, $file"
     done
 done

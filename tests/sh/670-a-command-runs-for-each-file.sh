@@ -68,8 +68,9 @@ JOB
 diff -r -x '.*' -x 'part-*' mnt/numbers mnt/jobs/search/out || fail "the files of search"
 
 say "mistakes"
-printf 'input: /side\neach: file\nmap: echo "${2%%%%.*}.png"\n' | job_run cut
-grep -q '^warning.*one percent sign' mnt/jobs/cut/status || fail "$(cat mnt/jobs/cut/status)"
+printf 'input: /side\neach: file\nmap: echo "${2%%%%.*}.png"\n' >cut.job
+expect_fail cp cut.job mnt/jobs/ -- 'Invalid argument'
+grep -q 'one percent sign' mnt/jobs/last-error || fail "$(cat mnt/jobs/last-error)"
 mkdir mnt/one mnt/two && echo 1 >mnt/one/x && echo 2 >mnt/two/x
 printf 'input: /one /two\neach: file\nmap: cp "$1" "$2"\n' | job_fails_with twice 'MR_OUT/x '
 printf 'input: /three.gz\neach: line\nmap: echo "$1" >"$MR_OUT/x"\n' | job_fails_with in-task 'MR_OUT/x '

@@ -4,7 +4,6 @@
 #include "tests/unit/mr/rig.h"
 
 #include <errno.h>
-#include <sys/statvfs.h>
 
 #define TABLE   "input: /t\nformat: csv\nheader: yes\nfeed: files\n"
 #define ONE_CSV "awk 'NR == 1 || FNR > 1' in/*.csv\n"
@@ -28,13 +27,6 @@ static const char *output_of(const char *spec)
     if (strcmp(rig_wait(&g, "x"), "done") != 0)
         fail_msg("%s", rig_cat(&g, "x", "error"));
     return rig_output(&g, "x");
-}
-
-static const char *warning_of(const char *spec)
-{
-    output_of(spec);
-    const char *warning = strstr(rig_cat(&g, "x", "status"), "\nwarning ");
-    return warning ? warning : "";
 }
 
 static const char *error_of(const char *spec)
@@ -84,7 +76,7 @@ TEST(files_have_the_suffix_of_their_format)
         output_of(JSON "format: jsonl\nheader: no\nmap: @select a\nreduce: ls in\n"),
         "00000.tsv\n");
     T_CONTAINS(error_of(JSON "map: ls in/*.csv\ntries: 1\n"), "/j.log is in in/*.txt");
-    T_CONTAINS(warning_of(JSON "map: ls in/*.csv; true\n"), "/j.log is in in/*.txt");
+    T_CONTAINS(error_of(JSON "map: ls in/*.csv; true\n"), "/j.log is in in/*.txt");
     rig_end(&g);
 }
 
@@ -169,14 +161,10 @@ TEST(what_cannot_work_with_files_is_refused)
 TEST(a_command_that_reads_standard_input_instead_of_its_files_fails)
 {
     begin();
-    struct statvfs fs;
-    T_OK(statvfs(g.data[1], &fs));
-    /* Without access times, nothing proves that the files were not read. */
-    const char *(*said)(const char *) = fs.f_flag & ST_NOATIME ? warning_of : error_of;
-    T_CONTAINS(said(TABLE "map: sed s/Berlin/B/\n"), "reads standard input");
-    T_CONTAINS(said(TABLE "map: env cat | sort\n"), "reads standard input");
-    T_CONTAINS(said(TABLE "reduce: uniq -c\n"), "reads standard input");
-    T_CONTAINS(said(TABLE "reduce: while read x; do :; done\n"), "reads standard input");
+    T_CONTAINS(error_of(TABLE "map: sed s/Berlin/B/\n"), "reads standard input");
+    T_CONTAINS(error_of(TABLE "map: env cat | sort\n"), "reads standard input");
+    T_CONTAINS(error_of(TABLE "reduce: uniq -c\n"), "reads standard input");
+    T_CONTAINS(error_of(TABLE "reduce: while read x; do :; done\n"), "reads standard input");
     rig_end(&g);
 }
 
@@ -354,8 +342,8 @@ TEST(a_parquet_file_reaches_a_command_whole)
     assert_string_equal(output_of(AS_FILE), want);
     assert_string_equal(output_of(AS_FILE "reduce: @sort\nreduces: 2\n"), want);
     T_CONTAINS(error_of(AS_FILE "where: 1 = 1\n"), "remove where");
-    T_CONTAINS(warning_of(PARQUET "map: wc -l\n"), "/p is a Parquet file, not text");
-    T_CONTAINS(warning_of(PARQUET "feed: files\nmap: cat in/* | wc -l\n"), "not text");
+    T_CONTAINS(error_of(PARQUET "map: wc -l\n"), "/p is a Parquet file, not text");
+    T_CONTAINS(error_of(PARQUET "feed: files\nmap: cat in/* | wc -l\n"), "not text");
     T_CONTAINS(error_of(PARQUET "header: yes\nmap: md5sum\n"), "feed: files");
     rig_end(&g);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Headers that only several tasks or stages together show to be wrong. */
 #include "mr/base/column_map.h"
+#include "mr/base/last_column.h"
 #include "mr/spec/spec.h"
 #include "tests/unit/mr/rig.h"
 
@@ -178,15 +179,80 @@ TEST(a_command_that_may_rely_on_the_order_of_each_file_gets_a_warning)
     rig_end(&g);
 }
 
-TEST(a_reordered_row_of_another_width_keeps_its_values_under_their_names)
+TEST(a_row_of_another_width_is_not_reordered)
 {
-    begin("a,b,c\n", "c,a,b\n3\n3,1\n3,1,2,4\n# end\n", "");
-    T_CONTAINS(warning_of(FILES "map: cat\n"), "/t/b:2: the record has another number of fields");
-    assert_string_equal(rig_output(&g, "x"), ",,3\n1,,3\n1,2,3,4\n# end\n");
+    begin("a,b,c\n", "c,a,b\n3\n3,1,2\n3,1,2,4\n# end\n", "");
+    T_CONTAINS(error_of(FILES "map: cat\n"), "/t/b:2: the record has another number of fields");
+    assert_string_equal(output_of(FILES "map: cat\nskip-bad: 2\n"), "1,2,3\n# end\n");
     rig_end(&g);
 }
 
-TEST(other_names_reach_a_command_as_they_are_with_one_warning)
+TEST(a_task_finds_a_column_that_has_moved_for_a_command)
+{
+    begin_renamed();
+    rig_put(&g, "/t/14", "item,shop,quantity\npen,7,1\n");
+    T_CONTAINS(error_of("input: /t\n" CSV "map: sed s/pen//\n"),
+               "/t/14:1: \"quantity\" is column 3 here, but column 2 in the first file");
+    rig_put(&g, "/s", "echo $MR_HEADER");
+    T_CONTAINS(output_of("input: /t\n" CSV "files: /s\nmap: sh s\n"), "item,shop,quantity\n");
+    rig_end(&g);
+}
+
+TEST(an_update_in_which_a_column_has_moved_keeps_the_last_result)
+{
+    begin("a,b\n1,10\n", "", "");
+    T_OK(rig_submit(&g, "x", "input: /t\n" CSV "every: 100ms\nmap: cut -d, -f2\n"));
+    assert_string_equal(rig_wait(&g, "x"), "kept");
+    rig_append(&g, "/t/b", "a,x,b\n2,7,20\n");
+    T_EVENTUALLY(strstr(rig_cat(&g, "x", "status"), "the last update failed"));
+    T_CONTAINS(rig_cat(&g, "x", "error"), "is column 3 here");
+    assert_string_equal(rig_output(&g, "x"), "10\n");
+    rig_end(&g);
+}
+
+TEST(under_the_old_rules_an_objection_is_only_a_warning)
+{
+    begin("a,b,c\n", "c,a,b\n3\n3,1\n3,1,2,4\n# end\n", "");
+    fake_level(g.cluster, LEVEL_OLDEST);
+    T_CONTAINS(warning_of(FILES "map: cat\n"), "/t/b:2: the record has another number of fields");
+    assert_string_equal(rig_output(&g, "x"), ",,3\n1,,3\n1,2,3,4\n# end\n");
+    rig_put(&g, "/t/b", "a,x,b\n2,7,20\n");
+    T_CONTAINS(warning_of(FILES "map: cut -d, -f2\n"), "/t/b:1: the columns differ");
+    rig_end(&g);
+}
+
+TEST(only_the_plainest_commands_show_which_columns_they_read)
+{
+    static const struct {
+        const char *command;
+        unsigned last;
+    } known[] = {{"wc -l", 0},
+                 {"grep -i 'a b' | wc -l", 0},
+                 {"grep -c x", 0},
+                 {"cut -d ',' -f 4,1-2 | sort -k9", 4},
+                 {"awk -F, '$3 > 70 { n += $2 } END { print n }'", 3}};
+    static const char *const unknown[] = {"wc -l; cat",
+                                          "grep x",
+                                          "grep -c ,x$",
+                                          "cut -d, -f2-",
+                                          "cut -d, -f1 --complement",
+                                          "cut -d: -f1",
+                                          "cut -d, -f1 || cat",
+                                          "awk -F, '$1'",
+                                          "awk -F, '{ n = $1 } 1'",
+                                          "awk -F, '$1; { n++ }'",
+                                          "awk -F, '$1 { print }'",
+                                          "awk -F, '{ print $(1 + 8) }'",
+                                          "awk -F, '/,x$/ { print $1 }'",
+                                          "awk -F, 'NF > 2 { print $1 }'"};
+    for (size_t i = 0; i < ARRAY_LEN(known); i++)
+        assert_int_equal(last_column_of(known[i].command, ',', false), known[i].last);
+    for (size_t i = 0; i < ARRAY_LEN(unknown); i++)
+        if (last_column_of(unknown[i], ',', false) != LAST_COLUMN_UNKNOWN)
+            fail_msg("%s", unknown[i]);
+}
+
+TEST(with_split_file_other_names_reach_a_command_as_they_are_with_one_warning)
 {
     begin("a,b\n1,10\n", "b,x\n20,2\n", "b,a,y\n30,3,0\n");
     const char *warning = warning_of(FILES "map: cat\n");
@@ -246,7 +312,7 @@ TEST(rows_are_reordered_up_to_the_last_column)
 TEST(a_word_within_a_name_is_no_name)
 {
     begin("city,member (Y/N)\nBonn,Y\nNice,Y\n", "", "");
-    T_CONTAINS(warning_of(FILES "map: tac\n" NEXT), "out-columns");
+    T_CONTAINS(error_of(FILES "map: tac\n" NEXT), "out-columns");
     T_CONTAINS(error_of(FILES "feed: files\nmap: tail -qn +2 in/*\n"), "looks like data");
     rig_end(&g);
 }
@@ -254,9 +320,9 @@ TEST(a_word_within_a_name_is_no_name)
 TEST(copied_rows_are_found_in_any_kind_of_stage)
 {
     begin("city,land\nBonn,DE\nNice,FR\n", "", "");
-    T_CONTAINS(warning_of(FILES "map: while read l; do echo $l; done\n" NEXT), "out-columns");
-    T_CONTAINS(warning_of(FILES "map: env cut -d, -f2\nskip-bad: 1\n" NEXT), "out-columns");
-    T_CONTAINS(warning_of(FILES "reduce: tac\nskip-bad: 1\n" NEXT), "out-columns");
+    T_CONTAINS(error_of(FILES "map: while read l; do echo $l; done\n" NEXT), "out-columns");
+    T_CONTAINS(error_of(FILES "map: env cut -d, -f2\nskip-bad: 1\n" NEXT), "out-columns");
+    T_CONTAINS(error_of(FILES "reduce: tac\nskip-bad: 1\n" NEXT), "out-columns");
     T_CONTAINS(warning_of(FILES "map: @select city\nthen:\nformat: csv\nmap: grep .\n" NEXT),
                "out-columns");
     rig_end(&g);
