@@ -119,9 +119,12 @@ int preview_input(const struct preview *p, GString *out, struct errmsg *msg)
 {
     const struct spec *s = p->spec;
     struct enc request CLEANUP(enc_finish) = {0};
-    bool has_columns = s->select.n || s->table.where.n || s->table.same_columns;
+    bool has_columns = s->select.n || s->table.where.n || s->table.same_columns ||
+                       (s->table.one_order && !s->old_rules);
     if (preview_sides(s, p->files, msg) < 0)
         return -ERR_CONFIG;
+    if (!s->old_rules && spec_check_item_path(s))
+        return errmsg_set(msg, -ERR_CONFIG, "map: %s", spec_check_item_path(s));
     if (!p->program ||
         !(s->table.syntax ? s->check || has_columns : s->check && input_is_detected(s)))
         return 0;

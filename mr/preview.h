@@ -23,8 +23,8 @@ struct preview {
     GArray *files;     /* of struct glob_file; some of them are read */
 };
 
-/* Appends the description to `out`. -ERR_CONFIG with msg: a column is unknown, or a side of a join
- * has no file. */
+/* Appends the description to `out`. -ERR_CONFIG with msg: a column is unknown or misplaced, a side
+ * of a join has no file, or spec_check_item_path fails. */
 NODISCARD int preview_input(const struct preview *p, GString *out, struct errmsg *msg);
 /* Only the latter, from the paths. Does not block. */
 NODISCARD int preview_sides(const struct spec *s, const GArray *files, struct errmsg *msg);

@@ -79,6 +79,19 @@ void remarks_add(struct remarks *r, enum remark_kind kind, const char *topic, co
     (void)remarks_merge(r, bytes_str(counter));
 }
 
+int remarks_object(struct remarks *r, struct errmsg *msg, int code, const char *topic,
+                   const char *fmt, ...)
+{
+    va_list ap;
+    va_start(ap, fmt);
+    g_autofree char *text = g_strdup_vprintf(fmt, ap);
+    va_end(ap);
+    if (r && !r->old_rules)
+        return errmsg_set(msg, code, "%s", text);
+    remarks_add(r, REMARK_WARNING, topic, "%s", text);
+    return 0;
+}
+
 void remarks_clear_doubt(struct remarks *r, const char *topic)
 {
     remarks_add(r, REMARK_CLEARED, topic, "%s", "");

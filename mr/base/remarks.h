@@ -31,6 +31,7 @@ bool remark_parse(struct bytes counter, struct remark *ret);
 struct remarks {
     char **counters;
     unsigned n;
+    bool old_rules; /* mr/rules.h */
 };
 
 void remarks_finish(struct remarks *r);
@@ -42,6 +43,10 @@ static inline UNUSED void remarks_finish_p(struct remarks *r)
 /* The topic has no blank. A long text is cut off. Does nothing if r is NULL. */
 void remarks_add(struct remarks *r, enum remark_kind kind, const char *topic, const char *fmt, ...)
     PRINTF_LIKE(4, 5);
+/* Objects to what probably gives a wrong result: returns `code`, with the text in msg. The text must say how to
+ * state that it is meant. Under the old rules it is only a warning, and 0 is returned, as it is if r is NULL. */
+NODISCARD int remarks_object(struct remarks *r, struct errmsg *msg, int code, const char *topic,
+                             const char *fmt, ...) PRINTF_LIKE(5, 6);
 /* Adds a remark of the kind REMARK_CLEARED. */
 void remarks_clear_doubt(struct remarks *r, const char *topic);
 /* Copies a counter. False: it is no remark, its topic is taken, or there are too many. */

@@ -53,6 +53,7 @@ struct table_options {
     char **nulls;        /* the spellings of an empty field; NULL: none */
     /* The last column, from 1, at which a key of `sort` or `partition` begins; 0: not checked. */
     unsigned sort_column;
+    unsigned last_read; /* with one_order: last_column_of the map */
     struct where where;
     bool is_input;  /* of the job, and not the output of a stage */
     bool is_sheet;  /* CSV or TSV, and not lines that only have an encoding or comments */

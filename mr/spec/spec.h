@@ -149,7 +149,8 @@ struct spec {
     bool header_unsaid;  /* the map may be an engine that prints one, and the key is missing */
     bool after_rows;     /* the previous stage is known to write no header */
     bool owes_header;    /* the next stage takes the first row of a piped script for one */
-    bool map_reads_text; /* the map is made of standard filters that work on lines; no reason to refuse it */
+    bool map_reads_text; /* the map is made of standard filters that work on lines; line_filter_check */
+    bool own_split;      /* the key `split` is given */
     bool auto_reduces;   /* `reduces: auto` is written */
     bool even_splits;  /* their size is chosen at planning, from about `pack` up */
     struct format format;  /* of what the map gets */
@@ -221,6 +222,9 @@ DEFINE_CLEANUP(struct spec *, spec_destroy)
 char **spec_path_components(const char *path);
 /* Whether this input pattern selects a file with that path, by the rules of mr/glob.h. */
 bool spec_input_matches(const char *input, const char *file);
+/* NULL, or why the map of `each: file` would write outside the result. The parser cannot refuse that, because
+ * earlier releases have run it. */
+const char *spec_check_item_path(const struct spec *s);
 /* The path of an input file below the fixed part of its pattern, without `.` and `..`; g_free. */
 char *spec_item_name(const struct spec *s, const char *path);
 

@@ -83,6 +83,15 @@ int spec_check_each_order(struct parser *p)
     return 0;
 }
 
+const char *spec_check_item_path(const struct spec *s)
+{
+    if (s->each != EACH_FILE || !strstr(s->map.text, "${2%%.*"))
+        return NULL;
+    return "${2%%.*} is outside the result, whose directory has dots (write one percent sign; to "
+           "remove all suffixes, n=${2##*/} and then \"${2%/*}/${n%%.*}\"; if it is meant, copy $2 "
+           "to a variable first)";
+}
+
 /* The number of components before the first wildcard, in the first pattern that names the file. */
 static guint fixed_components(const struct spec *s, const char *path)
 {

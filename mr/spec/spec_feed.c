@@ -110,6 +110,7 @@ char *spec_check_feed(struct spec *s, bool own_split, const char **ret_key)
         s->pack = MIN(s->incremental ? INCREMENTAL_SPLIT : s->pack, spec_files_budget(s));
         s->split = s->split ? s->pack : 0;
     }
+    s->own_split = own_split;
     s->header_unsaid = may_be_engine(&s->map) && spec_omits_header(s);
     s->map_reads_text = map_reads_text(s);
     if (spec_gets_files(s, &s->reduce) && !s->reduces && !s->auto_reduces && !chooses_key(s))

@@ -3,6 +3,7 @@
 #include "mr/spec/spec_keys.h"
 
 #include <string.h>
+#include "mr/base/last_column.h"
 
 #define COMMENT_MAX    32 /* bytes of the mark */
 #define SKIP_LINES_MAX 10000
@@ -196,6 +197,10 @@ static void complete_cleaning(struct spec *s, bool named)
     t->by_position = t->header && last_numbered_column(s);
     t->one_order = t->header && !s->select.n &&
                    (spec_runs(&s->map) || (t->same_columns && spec_runs(&s->reduce)));
+    t->last_read =
+        t->one_order && spec_runs(&s->map)
+            ? last_column_of(s->map.text, t->sep, !s->reduce.text && spec_is_last_stage(s))
+            : LAST_COLUMN_UNKNOWN;
     t->blank_rows =
         t->syntax == TABLE_CSV || (t->syntax == TABLE_LINES && (named || t->header || s->stage));
     t->first_only = last_numbered_column(s) <= 1 && spec_last_sort_field(s) <= 1 &&

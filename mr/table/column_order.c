@@ -45,24 +45,25 @@ static void warn_of_names(const struct table_reader *r)
     table_warn(r, "columns", text);
 }
 
-void column_order_bind(struct table_reader *r)
+int column_order_bind(struct table_reader *r, struct errmsg *msg)
 {
     g_autofree unsigned *from = column_order_find(r, r->expected);
     if (!from) {
         warn_of_names(r);
-        return;
+        return column_names_check(r, msg);
     }
     unsigned same = 0;
     while (same < r->width && from[same] == same)
         same++;
     if (same == r->width)
-        return;
+        return 0;
     r->order.from = TAKE(from);
     r->order.spans = g_new(struct bytes, r->width);
     r->stats.reordered++;
     remarks_add(r->sink.remarks, REMARK_NOTE, "order",
                 "the columns of files such as %s were put into the order of the first file",
                 r->path);
+    return 0;
 }
 
 void column_order_finish(struct column_order *o)
@@ -116,27 +117,34 @@ static void append(struct enc *to, const uint8_t *from, const uint8_t *end)
         enc_raw(to, from, (size_t)(end - from));
 }
 
-static void warn_of_width(struct table_reader *r)
+int column_order_wrong_width(struct table_reader *r, struct bytes record, struct errmsg *msg)
 {
-    if (!r->warned_width)
-        table_warn(r, "width",
-                   "the record has another number of fields than the header, and was reordered as "
-                   "if those at its end were missing or extra");
-    r->warned_width = true;
+    static const char why[] = "the record has another number of fields than the header, so it "
+                              "cannot be put into the order of the first file";
+    const char *comment = advise_comment(r, record);
+    if (comment) { /* it is passed on as it is, like one in any other file */
+        if (!r->warned_width)
+            table_warn(r, "width", why);
+        r->warned_width = true;
+        return 0;
+    }
+    int rc = table_object(r, msg, "width",
+                          "%s (correct it, or set skip-bad; to get each file as it is, replace "
+                          "header by skip-lines)",
+                          why);
+    return rc < 0 && r->sink.bad ? errmsg_set(msg, -ERR_FORMAT, "%s", why) : rc;
 }
 
-struct bytes column_order_apply(struct table_reader *r, struct bytes record)
+bool column_order_apply(struct table_reader *r, struct bytes record)
 {
     const struct bytes *spans = r->order.spans;
     const unsigned n = find_spans(r, record), *from = r->order.from;
     const bool keeps_gaps = r->padded || r->options->syntax == TABLE_BLANKS;
     struct enc *to = &r->order.record;
     to->n = 0;
-    if (n != r->width)
-        warn_of_width(r);
     if (!n || (n != r->width && advise_comment(r, record))) {
         append(to, record.p, end_of(record));
-        return enc_view(to);
+        return false;
     }
     unsigned width = r->width;
     while (from[width - 1] >= n)
@@ -151,5 +159,5 @@ struct bytes column_order_apply(struct table_reader *r, struct bytes record)
     }
     if (n > r->width || (keeps_gaps && n == r->width))
         append(to, end_of(spans[r->width - 1]), end_of(record));
-    return enc_view(to);
+    return n == r->width;
 }

@@ -424,7 +424,9 @@ int header_bind(struct table_reader *r, const struct raw_record *first, struct e
     if (rc == 0 && r->options->by_position)
         rc = positions_check(r, msg);
     if (rc == 0 && r->options->one_order && r->expected)
-        column_order_bind(r);
+        rc = column_order_bind(r, msg);
+    else if (rc == 0 && r->options->by_position && !r->options->one_order && !r->options->exact)
+        rc = column_names_check(r, msg);
     r->bound = rc == 0;
     r->splitter.wanted = r->repeat_fields || (r->options->keyed && r->options->syntax == TABLE_CSV);
     if (r->options->syntax == TABLE_JSON)

@@ -7,7 +7,6 @@
 #include <string.h>
 #include "cluster/base/poison.h"
 #include "mr/base/escape.h"
-#include "mr/base/lookalike.h"
 #include "mr/base/record.h"
 
 #define SLICE_BYTES   KIB(128) /* copied at a time, so that it is parsed from the cache */
@@ -49,6 +48,18 @@ void table_warn(const struct table_reader *r, const char *topic, const char *tex
     struct errmsg placed;
     table_fail(r, &placed, 0, "%s", text);
     remarks_add(r->sink.remarks, REMARK_WARNING, topic, "%s", placed.text);
+}
+
+int table_object(const struct table_reader *r, struct errmsg *msg, const char *topic,
+                 const char *fmt, ...)
+{
+    va_list ap;
+    va_start(ap, fmt);
+    g_autofree char *text = g_strdup_vprintf(fmt, ap);
+    va_end(ap);
+    struct errmsg placed;
+    table_fail(r, &placed, 0, "%s", text);
+    return remarks_object(r->sink.remarks, msg, -ERR_NOT_FOUND, topic, "%s", placed.text);
 }
 
 int table_too_long(const struct table_reader *r, struct errmsg *msg)
@@ -427,16 +438,6 @@ int table_end(struct table_reader *r, struct errmsg *msg)
 
 /* --- the reader ------------------------------------------------------------------------------- */
 
-static void warn_of_invisible_nulls(const struct table_reader *r)
-{
-    for (char *const *word = r->options->nulls; word && *word; word++) {
-        gunichar invisible = lookalike_find_invisible(*word);
-        if (invisible && strlen(*word) > (size_t)g_unichar_to_utf8(invisible, NULL))
-            remarks_add(r->sink.remarks, REMARK_WARNING, "null",
-                        "null: a word has the invisible character U+%04X", invisible);
-    }
-}
-
 struct table_reader *table_reader_create(const struct table_options *options,
                                          const struct table_sink *sink)
 {
@@ -447,7 +448,7 @@ struct table_reader *table_reader_create(const struct table_options *options,
         const struct condition *c = &options->where.conditions[i];
         r->unmatched |= (uint64_t)(c->typo || c->has_operator) << i;
     }
-    warn_of_invisible_nulls(r);
+    null_words_examine(r);
     r->pending = g_byte_array_new();
     r->empty.runs = g_array_new(FALSE, FALSE, sizeof(struct line_run));
     r->nodes = g_ptr_array_new_with_free_func(g_free);
@@ -471,6 +472,9 @@ void table_reader_destroy(struct table_reader *r)
     column_map_finish(&r->columns);
     g_strfreev(r->first_names);
     g_free(r->first_path);
+    column_names_finish(r);
+    if (r->null_parts)
+        g_ptr_array_unref(r->null_parts);
     g_free(r);
 }
 

@@ -13,8 +13,9 @@
  * Columns are looked up in the header of each file. Memory is bounded by
  * the longest record. One thread; no I/O.
  *
- * Errors: those of the sink; -ERR_FORMAT for a malformed file and -ERR_NOT_FOUND for an unknown column,
- * both with path, line and remedy in msg. After an error only table_begin and destroy may follow.
+ * Errors: those of the sink; -ERR_FORMAT for a malformed file and -ERR_NOT_FOUND for an unknown or
+ * misplaced column, both with path, line and remedy in msg. After an error only table_begin and
+ * destroy may follow.
  */
 #pragma once
 
@@ -49,6 +50,9 @@ struct table_sink {
     int (*bad)(void *ctx, struct bytes record, uint64_t offset, struct errmsg *msg);
     void *ctx;
     struct remarks *remarks; /* optional */
+    /* Optional, and called at most once. May the map find its columns anew in each file? Otherwise a
+     * header in which they have moved is an error. */
+    bool (*follows_headers)(void *ctx);
 };
 
 /* Of all files so far. */

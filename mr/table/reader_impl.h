@@ -55,12 +55,20 @@ struct column_order {
     struct enc record;   /* the new one */
 };
 
+struct earlier_header {
+    char **names, *path; /* NULL: there was none */
+};
+
 struct table_reader {
     const struct table_options *options;
     struct table_sink sink;
     struct table_stats stats;
     char **first_names, *first_path; /* of the first header, for options->same_columns */
     struct column_map columns;       /* for options->by_position */
+    struct earlier_header
+        earlier[2]; /* of each side: the first that column_names_check has passed */
+    bool asked_sink, follows_headers; /* its answer */
+    GPtrArray *null_parts;            /* of char *, for null_words.c; NULL: nothing is in doubt */
     /* Bit i: condition i may have a typing error, and no field has matched it; that was reported. */
     uint64_t unmatched, doubted;
 
@@ -99,7 +107,7 @@ struct table_reader {
     uint64_t first_line;      /* where that is */
     bool first_is_data;       /* it does not look like names */
     bool by_name;             /* a column was found by its name */
-    bool ragged;              /* a record of another width gets only a warning */
+    bool ragged;              /* a record of another width may be right */
     char *header;
     char **names, **headings;
     unsigned width; /* fields of the header or first record */
@@ -136,6 +144,9 @@ int table_fail(const struct table_reader *r, struct errmsg *msg, int code, const
     PRINTF_LIKE(4, 5);
 /* The same for a warning. */
 void table_warn(const struct table_reader *r, const char *topic, const char *text);
+/* And for remarks_object, with -ERR_NOT_FOUND, which refuses a submission. */
+NODISCARD int table_object(const struct table_reader *r, struct errmsg *msg, const char *topic,
+                           const char *fmt, ...) PRINTF_LIKE(4, 5);
 int table_too_long(const struct table_reader *r, struct errmsg *msg);
 /* Escaped and shortened for a message; g_free. */
 char *table_excerpt(struct bytes text);
@@ -202,12 +213,24 @@ NODISCARD int positions_check(struct table_reader *r, struct errmsg *msg);
 
 /* column_order.c. The index in the header of each of these names; g_free. NULL: it has others. */
 unsigned *column_order_find(const struct table_reader *r, char *const *names);
-/* Sets r->order by the header, or warns that it has other names than expected. */
-void column_order_bind(struct table_reader *r);
+/* Sets r->order by the header. If that has other names than expected: column_names_check, or a warning. */
+NODISCARD int column_order_bind(struct table_reader *r, struct errmsg *msg);
 /* Makes r->order.record of a standard record in the buffer, which a newline follows. Overwrites
- * r->splitter.fields. */
-struct bytes column_order_apply(struct table_reader *r, struct bytes record);
+ * r->splitter.fields. False: it has another width than the header, so the new order is a guess. */
+bool column_order_apply(struct table_reader *r, struct bytes record);
+/* For such a record. -ERR_FORMAT: it is a bad one. */
+NODISCARD int column_order_wrong_width(struct table_reader *r, struct bytes record,
+                                       struct errmsg *msg);
 void column_order_finish(struct column_order *o);
+
+/* column_names.c. -ERR_NOT_FOUND: beside earlier ones, the header shows that a command would read the
+ * wrong column, or that a file has no header. */
+NODISCARD int column_names_check(struct table_reader *r, struct errmsg *msg);
+void column_names_finish(struct table_reader *r);
+
+/* null_words.c. For a new reader; and whether a field is one of options->nulls. */
+void null_words_examine(struct table_reader *r);
+bool null_words_match(struct table_reader *r, struct bytes field);
 
 /* advice.c. What to write in the spec, or NULL if the text does not have that fault: another separator
  * (g_free), a comment, or quotes of another dialect. */

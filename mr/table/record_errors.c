@@ -22,16 +22,35 @@ int record_fail(const struct table_reader *r, int rc, struct errmsg *msg)
                           : "");
 }
 
-int record_wrong_width(struct table_reader *r, const struct raw_record *record, struct errmsg *msg)
+/* As in the output of ps, whose last column has any number of words. */
+static bool ends_with_command(const struct table_reader *r, const struct raw_record *record)
 {
-    if (r->ragged && record->fields >= r->splitter.wanted && !advise_comment(r, record->text)) {
+    static const char *const names[] = {"COMMAND", "CMD", "ARGS"};
+    for (unsigned i = 0; i < ARRAY_LEN(names) && record->fields > r->width; i++)
+        if (g_ascii_strcasecmp(r->names[r->width - 1], names[i]) == 0)
+            return true;
+    return false;
+}
+
+static int check_ragged(struct table_reader *r, const struct raw_record *record, struct errmsg *msg)
+{
+    static const char why[] = "the line has another number of fields than the header, so a name is "
+                              "right only if the columns up to it are filled, and have no blanks";
+    if (ends_with_command(r, record)) {
         if (!r->warned_width)
-            table_warn(r, "width",
-                       "the line has another number of fields than the header, so a name is right "
-                       "only if the columns up to it are filled, and have no blanks");
+            table_warn(r, "width", why);
         r->warned_width = true;
         return 0;
     }
+    /* The caller adds the place to an error. */
+    const int rc = table_object(r, msg, "width", "%s", why);
+    return rc == 0 ? 0 : errmsg_set(msg, rc, "%s (if they are, use numbers instead of names)", why);
+}
+
+int record_wrong_width(struct table_reader *r, const struct raw_record *record, struct errmsg *msg)
+{
+    if (r->ragged && record->fields >= r->splitter.wanted && !advise_comment(r, record->text))
+        return check_ragged(r, record, msg);
     g_autofree char *shown = table_excerpt(record->text);
     g_autofree char *hint = advise_width(r, record);
     if (!r->splitter.counts || record->fields == r->width)

@@ -71,10 +71,26 @@ static int add_quoted_blank(struct table_reader *r, struct errmsg *msg)
     return rc < 0 ? rc : r->sink.text(r->sink.ctx, &text, msg);
 }
 
+/* msg says what is wrong with the record. What came before it is reported first. */
+static int reject(struct table_reader *r, struct bytes text, struct errmsg *msg)
+{
+    const struct errmsg why = *msg;
+    int rc = flush(r, msg);
+    if (rc < 0)
+        return rc;
+    *msg = why;
+    rc = r->sink.bad ? r->sink.bad(r->sink.ctx, text, offset_of(r, text.p), msg) : -ERR_FORMAT;
+    return rc < 0 ? record_fail(r, rc, msg) : 0;
+}
+
 /* The new record replaces the old one, unless empty fields have made it longer. */
 static int add_reordered(struct table_reader *r, uint8_t *p, size_t n, struct errmsg *msg)
 {
-    const struct bytes moved = column_order_apply(r, bytes_of(p, n));
+    const struct bytes record = bytes_of(p, n);
+    int rc = column_order_apply(r, record) ? 0 : column_order_wrong_width(r, record, msg);
+    if (rc < 0)
+        return rc == -ERR_FORMAT ? reject(r, record, msg) : rc;
+    const struct bytes moved = enc_view(&r->order.record);
     if (moved.n <= n) {
         if (moved.n)
             memcpy(p, moved.p, moved.n);
@@ -84,7 +100,7 @@ static int add_reordered(struct table_reader *r, uint8_t *p, size_t n, struct er
     }
     memset(enc_room(&r->order.record, 1 + DELIMITERS_BLOCK), '\n', 1 + DELIMITERS_BLOCK);
     const struct table_text text = {r->order.record.p, moved.n + 1, TABLE_NO_OFFSET, r->line};
-    int rc = flush(r, msg);
+    rc = flush(r, msg);
     return rc < 0 ? rc : r->sink.text(r->sink.ctx, &text, msg);
 }
 
@@ -102,18 +118,6 @@ static int add_text(struct table_reader *r, struct bytes text, struct errmsg *ms
         return add_reordered(r, p, text.n, msg);
     r->run.n += text.n + 1;
     return rc;
-}
-
-/* msg says what is wrong with the record. What came before it is reported first. */
-static int reject(struct table_reader *r, struct bytes text, struct errmsg *msg)
-{
-    const struct errmsg why = *msg;
-    int rc = flush(r, msg);
-    if (rc < 0)
-        return rc;
-    *msg = why;
-    rc = r->sink.bad ? r->sink.bad(r->sink.ctx, text, offset_of(r, text.p), msg) : -ERR_FORMAT;
-    return rc < 0 ? record_fail(r, rc, msg) : 0;
 }
 
 /* --- fields ----------------------------------------------------------------------------------- */
@@ -164,14 +168,6 @@ static int check_text(const struct table_reader *r, const struct binding *b, str
                       b->column->text, shown);
 }
 
-static bool is_null_word(const struct table_options *o, struct bytes field)
-{
-    for (char *const *word = o->nulls; *word; word++)
-        if (bytes_eq(field, bytes_str(*word)))
-            return true;
-    return false;
-}
-
 static inline int get_value(struct table_reader *r, const struct binding *b, struct bytes *ret,
                             struct errmsg *msg)
 {
@@ -182,7 +178,7 @@ static inline int get_value(struct table_reader *r, const struct binding *b, str
         field = formula_unguard(r->padded ? field_trim(field) : field);
     if (r->padded)
         field = field_trim(field);
-    if (r->options->nulls && is_null_word(r->options, field))
+    if (r->options->nulls && null_words_match(r, field))
         field.n = 0;
     const struct column *c = b->column;
     if (!is_plain_ascii(field)) {
@@ -436,7 +432,8 @@ static void rewrite_header(struct table_reader *r, struct bytes text)
     text.n = standardize(r, text);
     if (r->order.from) {
         r->buffer[text.p + text.n - r->buffer] = '\n';
-        text = column_order_apply(r, text);
+        (void)column_order_apply(r, text);
+        text = enc_view(&r->order.record);
     }
     g_free(r->header);
     r->header = g_strndup((const char *)text.p, text.n);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * `raftfs-task check`: reads the heads of input files as the job would, and describes them on standard
- * output. It fails with `fatal` only if the spec names a column that is not there. Other faults are
- * described, and left for the job to report.
+ * output. It fails with `fatal` only if the spec names a column that is not there, or would read
+ * the wrong one. Other faults are described, and left for the job to report.
  */
 #include "mr/task/task.h"
 
@@ -12,6 +12,8 @@
 #include "cluster/base/text/nearest.h"
 #include "mr/base/escape.h"
 #include "mr/task/io/map_table.h"
+#include "mr/task/process/line_filter.h"
+#include "mr/task/process/sources.h"
 
 #define SHOWN_RECORDS 5
 #define SHOWN_BYTES   200  /* of a field or record */
@@ -26,10 +28,11 @@ struct check {
     GString *out;
     const char *label; /* of the lines for records; NULL: none are shown */
     unsigned shown;
-    char *columns;    /* the last such line */
-    GPtrArray *paths; /* of char *: the members of JSON records */
-    GHashTable *seen; /* the JSON columns that some record has */
-    bool broken;      /* some head is malformed */
+    char *columns;                  /* the last such line */
+    GPtrArray *paths;               /* of char *: the members of JSON records */
+    GHashTable *seen;               /* the JSON columns that some record has */
+    char **first_names[JOIN_SIDES]; /* for `one_order` */
+    bool broken;                    /* some head is malformed */
     bool as_job;      /* the head is being read with the job's columns and conditions */
     unsigned skipped; /* records that it would skip */
 };
@@ -100,6 +103,13 @@ static int count_bad(void *check, struct bytes record, uint64_t offset UNUSED,
     return c->as_job && c->skipped > c->t->spec->skip_bad ? -ERR_FORMAT : 0;
 }
 
+/* If a script may tell, the tasks decide. */
+static bool follows_headers(void *check)
+{
+    const struct spec *s = ((const struct check *)check)->t->spec;
+    return (spec_runs(&s->map) && sources_have_files(s)) || map_table_follows_headers(s);
+}
+
 static void append_names(GString *out, char *const *names, size_t n, bool numbered)
 {
     g_string_append(out, "columns   ");
@@ -133,7 +143,14 @@ static int parse_head(struct check *c, bool whole, const char *label)
     c->label = label;
     c->shown = 0;
     int rc = table_feed(c->reader, bytes_of(c->head->data, c->head->len), msg);
-    return rc < 0 ? rc : whole ? table_end(c->reader, msg) : table_flush(c->reader, msg);
+    if (rc == 0)
+        rc = table_flush(c->reader, msg);
+    if (rc < 0 || !whole)
+        return rc;
+    /* A row without its end may still be being written, so it refuses no job. */
+    const bool is_row = table_header(c->reader) != NULL;
+    rc = table_end(c->reader, msg);
+    return rc == -ERR_NOT_FOUND && is_row ? -ERR_FORMAT : rc;
 }
 
 /* Shows the file as it is, unless it has the columns of the previous one. True if it was shown. */
@@ -180,7 +197,7 @@ static const struct column *column_of(const struct spec *s, unsigned i)
 static int show_container(struct check *c, const char *path)
 {
     const struct container *found = c->input.container;
-    if (spec_container_remedy(c->t->spec, found))
+    if (spec_container_remedy(c->t->spec, found) || line_filter_check(&c->input) < 0)
         g_string_append_printf(c->out, "file       %s\n" TASK_CHECK_ERROR "%s\n", path,
                                c->t->msg.text);
     else
@@ -206,12 +223,17 @@ static int check_file(void *check, const char *path, uint64_t size)
     map_table_begin_file(c->reader, s, path);
     if (spec_joins_columns(s)) /* a condition may be for the other side */
         table_allow_missing_where(c->reader);
+    char ***first = &c->first_names[spec_header_side(s, path)];
+    if (s->table.one_order && !s->old_rules)
+        table_expect_headings(c->reader, *first);
     c->as_job = true;
     rc = parse_head(c, whole,
                     !shown             ? NULL
                     : s->select.n      ? "selected"
                     : s->table.where.n ? "passes"
                                        : NULL);
+    if (!*first)
+        *first = g_strdupv((char **)(uintptr_t)table_names(c->reader));
     for (unsigned i = 0; (column = column_of(s, i)); i++)
         if (table_has_seen(c->reader, column))
             g_hash_table_add(c->seen, (gpointer)(uintptr_t)column);
@@ -270,9 +292,10 @@ static void show_remarks(const struct remarks *all, GString *out)
 
 int task_check(struct task *t)
 {
+    t->remarks.old_rules = t->spec->old_rules;
     struct check c = {.t = t, .input = {.t = t}};
-    const struct table_sink sink = {show_rows, show_text, t->spec->skip_bad ? count_bad : NULL, &c,
-                                    &t->remarks};
+    const struct table_sink sink = {show_rows, show_text,   t->spec->skip_bad ? count_bad : NULL,
+                                    &c,        &t->remarks, follows_headers};
     setrlimit(RLIMIT_CPU, &(struct rlimit){CPU_S, CPU_S});
     t->sample = true; /* compressed data is cut off */
     t->format = t->spec->format;
@@ -293,6 +316,8 @@ int task_check(struct task *t)
     g_byte_array_unref(c.head);
     g_string_free(c.out, TRUE);
     g_free(c.columns);
+    for (unsigned side = 0; side < JOIN_SIDES; side++)
+        g_strfreev(c.first_names[side]);
     g_ptr_array_unref(c.paths);
     g_hash_table_unref(c.seen);
     input_finish(&c.input);

@@ -14,6 +14,7 @@
 #include "mr/task/process/command.h"
 #include "mr/task/process/file_command.h"
 #include "mr/task/process/items.h"
+#include "mr/task/process/line_filter.h"
 #include "mr/task/process/native.h"
 #include "mr/task/process/piped_header.h"
 #include "mr/task/process/skip.h"
@@ -280,10 +281,8 @@ static bool reads_table(const struct map *m)
 static int begin_command_input(struct map *m, uint64_t off)
 {
     int rc = input_examine(&m->input);
-    if (m->input.container && m->t->spec->map_reads_text)
-        remarks_add(&m->t->remarks, REMARK_WARNING, "container",
-                    "%s is %s, not text, but the command seems to read lines", m->input.path,
-                    m->input.container->name);
+    if (rc == 0)
+        rc = line_filter_check(&m->input);
     m->t->one_record = input_is_verbatim(m->t->spec) || m->input.container;
     return rc == 0 && reads_table(m) ? map_table_begin(&m->table, off) : rc;
 }
@@ -533,7 +532,7 @@ static int map_complete(struct map *m)
 }
 
 /* A stage may work on whole lines, but it may also have forgotten `sep`. rc: how the map has ended. */
-static void report_omitted_sep(struct task *t, int rc)
+static int report_omitted_sep(struct task *t, int rc)
 {
     g_autofree char *text =
         g_strdup_printf("the previous stage writes \"%c\" between fields, but this one reads whole "
@@ -541,9 +540,12 @@ static void report_omitted_sep(struct task *t, int rc)
                         t->spec->rows_in.sep);
     const struct errmsg failure = t->msg;
     if (rc < 0)
-        errmsg_set(&t->msg, rc, "%s; %s", failure.text, text);
-    else
-        remarks_add(&t->remarks, t->skipped ? REMARK_WARNING : REMARK_NOTE, "sep", "%s", text);
+        return errmsg_set(&t->msg, rc, "%s; %s", failure.text, text);
+    if (t->skipped && !t->sample) /* skip-bad would hide the mistake */
+        return remarks_object(&t->remarks, &t->msg, -ERR_CONFIG, "sep",
+                              "records were skipped: %s; if that is meant, write sep: TAB", text);
+    remarks_add(&t->remarks, REMARK_NOTE, "sep", "%s", text);
+    return 0;
 }
 
 static void on_merge(void *task)
@@ -553,6 +555,7 @@ static void on_merge(void *task)
 
 int task_map(struct task *t)
 {
+    t->remarks.old_rules = t->spec->old_rules;
     struct map m = {.t = t, .input = {.t = t}, .out = {.lines = &m.lines, .sep = t->spec->sep}};
     if (t->spec->skip_bad || t->sample) /* the last record of a sample may be cut */
         m.out.skipper = (struct skipper){skip_line, &m};
@@ -604,7 +607,7 @@ int task_map(struct task *t)
     if (rc == 0)
         rc = map_complete(&m);
     if (t->spec->omits_sep)
-        report_omitted_sep(t, rc);
+        rc = report_omitted_sep(t, rc);
     /* A bad value. A command may write another one next time. */
     t->fatal |= rc == -ERR_CONFIG && t->spec->map.builtin;
     items_destroy(m.items);

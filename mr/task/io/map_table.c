@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mr/task/io/map_table.h"
 
+#include "mr/base/last_column.h"
 #include "mr/task/process/skip.h"
+#include "mr/task/process/sources.h"
 
 /* --- what the reader finds -------------------------------------------------------------------- */
 
@@ -36,6 +38,20 @@ static int take_bad(void *ctx, struct bytes record, uint64_t offset, struct errm
                                ? g_strdup_printf("%u lines, which all count: %s", lines, msg->text)
                                : g_strdup(msg->text);
     return skip_records(t->input->t, &(struct record){.key = record}, lines, offset, why);
+}
+
+bool map_table_follows_headers(const struct spec *s)
+{
+    const bool sees_files = s->feeds_files || !s->pack;
+    return spec_runs(&s->map) &&
+           ((sees_files && s->table.last_read == LAST_COLUMN_UNKNOWN) ||
+            sources_mention(s, "MR_HEADER") || sources_mention(s, "MR_INPUT"));
+}
+
+static bool follows_headers(void *ctx)
+{
+    const struct map_table *t = ctx;
+    return map_table_follows_headers(t->input->t->spec);
 }
 
 _Static_assert(TABLE_NO_OFFSET == PLACE_UNKNOWN, "offsets pass between the two unchanged");
@@ -153,8 +169,8 @@ void map_table_init(struct map_table *t, struct input *input, struct map_out *ou
 {
     const struct task *task = input->t;
     bool skips = task->spec->skip_bad || task->sample;
-    const struct table_sink sink = {take_rows, take_text, skips ? take_bad : NULL, t,
-                                    &input->t->remarks};
+    const struct table_sink sink = {take_rows, take_text,          skips ? take_bad : NULL,
+                                    t,         &input->t->remarks, follows_headers};
     *t = (struct map_table){.input = input, .map = map, .ctx = ctx};
     row_output_init(&t->rows, task->spec, &task->headings, out);
     t->reader = table_reader_create(&task->spec->table, &sink);

@@ -37,6 +37,8 @@ void map_table_init(struct map_table *t, struct input *input, struct map_out *ou
 void map_table_finish(struct map_table *t);
 /* table_begin, with the columns and conditions that the spec has for this file. */
 void map_table_begin_file(struct table_reader *r, const struct spec *s, const char *path);
+/* For table_sink.follows_headers. */
+bool map_table_follows_headers(const struct spec *s);
 /* offset: of the split in its file. Afterwards table_header(t->reader) is known. */
 NODISCARD int map_table_begin(struct map_table *t, uint64_t offset);
 NODISCARD int map_table_step(struct map_table *t);

@@ -9,6 +9,7 @@
 #include "mr/task/process/command.h"
 #include "mr/task/process/printed_header.h"
 #include "mr/task/process/skip.h"
+#include "mr/task/process/sources.h"
 
 #define ORIGINS_MAX KIB(120) /* Linux takes no variable of more than 128 KiB */
 
@@ -139,32 +140,50 @@ bool file_command_has_read_stdin(int fd)
     return fstat(fd, &st) == 0 && st.st_atime;
 }
 
+/* By the text of the command and its scripts, for a disk that keeps no access times. */
+static bool may_read_files(const struct in_files *files)
+{
+    return spec_names_in_dir(files->command) ||
+           g_regex_match_simple("< */dev/null", files->command, G_REGEX_RAW, 0) ||
+           sources_mention(files->t->spec, SPEC_IN_DIR "/*");
+}
+
 static int check_stdin(const struct in_files *files, int fd)
 {
     static const char why[] = "the command reads standard input, which is empty with feed: files "
                               "(remove feed, or read the files in in/; if it does, add </dev/null)";
     if (!file_command_has_read_stdin(fd))
         return 0;
+    struct task *t = files->t;
     const enum files_read read = in_files_were_read(files);
-    if (read == FILES_READ_UNKNOWN && !spec_names_in_dir(files->command))
-        remarks_add(&files->t->remarks, REMARK_WARNING, "stdin", "%s", why);
-    if (read != FILES_READ_NONE)
-        return 0;
-    files->t->fatal = true;
-    return errmsg_set(&files->t->msg, -ERR_CONFIG, "%s", why);
+    int rc = 0;
+    if (read == FILES_READ_NONE)
+        rc = errmsg_set(&t->msg, -ERR_CONFIG, "%s", why);
+    else if (read == FILES_READ_UNKNOWN && !may_read_files(files))
+        rc = remarks_object(&t->remarks, &t->msg, -ERR_CONFIG, "stdin", "%s", why);
+    t->fatal |= rc < 0;
+    return rc;
 }
 
-/* rc: how the command has ended. */
-static void report_missed(const struct in_files *files, int rc)
+/* rc: how the command has ended. skipped: it has failed, and its file is listed as a bad record. */
+static int check_missed(const struct in_files *files, int rc, bool skipped)
 {
     struct task *t = files->t;
     if (!files->missed || in_files_were_read(files) == FILES_READ_ALL)
-        return;
+        return rc;
     const struct errmsg failure = t->msg;
     if (rc < 0)
-        errmsg_set(&t->msg, rc, "%s; %s", failure.text, files->missed);
-    else
+        return errmsg_set(&t->msg, rc, "%s; %s", failure.text, files->missed);
+    if (skipped || t->sample) {
         remarks_add(&t->remarks, REMARK_WARNING, "suffix", "%s", files->missed);
+        return 0;
+    }
+    rc = remarks_object(&t->remarks, &t->msg, -ERR_CONFIG, "suffix",
+                        "%s (correct the suffix or format; if the file is not wanted, end the "
+                        "command with the comment # " SPEC_IN_DIR "/*)",
+                        files->missed);
+    t->fatal |= rc < 0;
+    return rc;
 }
 
 int file_command_run(const struct in_files *files, bool is_map, struct map_out *out)
@@ -195,7 +214,7 @@ int file_command_run(const struct in_files *files, bool is_map, struct map_out *
     if (rc == 0)
         rc = task_judge(t, files->command, is_map && files->n == 1 ? files->origins->str : NULL,
                         status);
-    report_missed(files, rc);
+    rc = check_missed(files, rc, skips && t->skipped);
     if (rc == 0)
         rc = take_rest(&p);
     if (rc == 0 && s->command_header && !t->sample)

@@ -51,10 +51,6 @@ struct items *items_create(struct input *in, const struct item_sink *sink, uint6
     x->bytes_in = bytes_in;
     x->journal.t = x->t;
     run_dir_init(&x->dir, x->t);
-    if (x->t->spec->each == EACH_FILE && strstr(x->t->spec->map.text, "${2%%."))
-        remarks_add(
-            &x->t->remarks, REMARK_WARNING, "cut", "%s",
-            "${2%%.*} is outside the result, whose directory has dots (write one percent sign)");
     sigemptyset(&x->timeout);
     sigaddset(&x->timeout, TASK_TIMEOUT_SIGNAL);
     sigprocmask(SIG_BLOCK, &x->timeout, NULL);
@@ -76,6 +72,12 @@ void items_destroy(struct items *x)
 
 int items_begin(struct items *x)
 {
+    struct task *t = x->t;
+    const char *why = spec_check_item_path(t->spec);
+    if (why && remarks_object(&t->remarks, &t->msg, -ERR_CONFIG, "cut", "%s", why) < 0) {
+        t->fatal = true;
+        return -ERR_CONFIG;
+    }
     return item_journal_open(&x->journal);
 }
 

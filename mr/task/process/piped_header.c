@@ -7,6 +7,7 @@
 #include "mr/task/builtin/aggregate.h"
 #include "mr/task/process/printed_header.h"
 #include "mr/task/process/skip.h"
+#include "mr/task/process/sources.h"
 
 #define INPUT_BYTES  MIB(4)
 #define OUTPUT_BYTES KIB(64)
@@ -76,23 +77,6 @@ static bool begins_with_data(const struct tap *tap, const struct first_rows *row
                       take_row(&tap->t->format, input, &at)));
 }
 
-/* All text from which the commands may have the names that they print. */
-static void add_sources(const struct spec *s, struct enc *to)
-{
-    g_autoptr(GString) text = g_string_new(s->map.text);
-    g_string_append_printf(text, "\n%s\n", s->reduce.text ? s->reduce.text : "");
-    for (guint i = 0; i < s->env->len; i++)
-        g_string_append_printf(text, "%s\n", (const char *)s->env->pdata[i]);
-    enc_raw(to, text->str, text->len);
-    for (guint i = 0; i < s->files->len; i++) {
-        const struct spec_file *f = s->files->pdata[i];
-        g_autoptr(GMappedFile) file = g_mapped_file_new(f->name, FALSE, NULL);
-        if (file)
-            keep_start(to, to->n + SCRIPT_BYTES,
-                       bytes_of(g_mapped_file_get_contents(file), g_mapped_file_get_length(file)));
-    }
-}
-
 /* A letter may stand before a name, as in `sed 1icity` and "\tamount". */
 static bool ends_word(struct bytes text, struct bytes name)
 {
@@ -103,14 +87,26 @@ static bool ends_word(struct bytes text, struct bytes name)
     return false;
 }
 
-static bool is_spelled_out(const struct spec *s, char **fields)
+/* What kinds of fields a row has. */
+struct kinds {
+    unsigned all, numbers, spelled; /* spelled: the commands or their scripts have that text */
+    unsigned words, spelled_words;  /* these are neither empty nor numbers */
+};
+
+static struct kinds count_kinds(const struct spec *s, char **fields)
 {
-    struct enc sources CLEANUP(enc_finish) = {0};
-    add_sources(s, &sources);
-    for (; *fields; fields++)
-        if (!ends_word(enc_view(&sources), bytes_str(*fields)))
-            return false;
-    return true;
+    g_autoptr(GString) sources = g_string_new(NULL);
+    struct kinds k = {0};
+    sources_append(s, SCRIPT_BYTES, sources);
+    for (; *fields; fields++, k.all++) {
+        const bool spelled = ends_word(bytes_of(sources->str, sources->len), bytes_str(*fields));
+        const bool number = printed_header_is_number(*fields), word = !number && **fields;
+        k.numbers += number;
+        k.spelled += spelled;
+        k.words += word;
+        k.spelled_words += word && spelled;
+    }
+    return k;
 }
 
 static bool has_known_name(const struct task *t, const char *header, struct bytes row)
@@ -135,22 +131,32 @@ static int check_first_row(const struct tap *tap, const char *header)
     if (!rows.first.n || has_known_name(t, header, rows.first))
         return 0;
     g_auto(GStrv) fields = row_fields(&rows.format, rows.first);
-    unsigned numbers = 0;
-    for (char **field = fields; *field; field++)
-        numbers += printed_header_is_number(*field);
+    const struct kinds k = count_kinds(s, fields);
     /* The input of a reduce may have a header that a map command has printed. */
     const bool copied = (tap->is_map || s->map.builtin) && begins_with_data(tap, &rows);
-    const bool spelled = is_spelled_out(s, fields);
-    if (copied && numbers && !spelled)
+    const bool spelled = k.spelled == k.all;
+    if (copied && k.numbers && !spelled)
         return printed_header_refuse_copied(t, rows.first);
-    if (spelled && !copied && numbers < g_strv_length(fields))
+    if (spelled && !copied && k.numbers < k.all)
         return 0;
     g_autofree char *shown = excerpt(rows.first);
-    remarks_add(&t->remarks, REMARK_WARNING, "printed-header",
-                "the next stage takes \"%s\" for a header (if it is a row, it is lost: name the "
-                "columns with out-columns, and print only rows)",
-                shown);
-    return 0;
+    g_autofree char *text = g_strdup_printf(
+        "the next stage takes \"%s\" for a header (if it is a row, it is lost: name "
+        "the columns with out-columns, and print only rows",
+        shown);
+    /* With `header` the input is all rows. Names would come from that header or from the commands, except
+     * those of a cross table, which begin with one that does, or with an empty one. */
+    const bool computed = k.numbers && k.words && !k.spelled_words && *fields[0];
+    if (!s->table.header || spelled || !(copied || computed) || sources_mention(s, "MR_HEADER")) {
+        remarks_add(&t->remarks, REMARK_WARNING, "printed-header", "%s)", text);
+        return 0;
+    }
+    const int rc = remarks_object(&t->remarks, &t->msg, -ERR_FORMAT, "printed-header",
+                                  "%s; if it is a header, end the command with the comment "
+                                  "# MR_HEADER)",
+                                  text);
+    t->fatal |= rc < 0;
+    return rc;
 }
 
 static int run(struct task *t, const char *command, char **env, const struct command_io *io,

@@ -58,6 +58,10 @@ int sort_fields_check(const struct sort_fields *f, const struct spec *s, struct 
     }
     g_autofree char *text = g_strdup_printf("there is no field %u for -k: the lines of stage %u %s",
                                             s->sort_fields, s->stage, fault);
+    /* The rows never have that field, and the reduce may rely on its order, as for the best of each key. */
+    if (!changes_order(f, s) && s->rows_in.sep == s->sep && s->reduce.text && !s->reduce.builtin)
+        return remarks_object(remarks, msg, -ERR_CONFIG, "sort",
+                              "%s; if no order is needed there, remove that key", text);
     if (!changes_order(f, s))
         remarks_add(remarks, REMARK_WARNING, "sort", "%s", text);
     else if (!s->rows_in.sep)

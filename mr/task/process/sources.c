@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mr/task/process/sources.h"
+
+#include <string.h>
+
+#define TEXT_PROOF_BYTES KIB(4) /* a file with a NUL in so many is no script */
+
+static GString *text_of_spec(const struct spec *s)
+{
+    GString *text = g_string_new(s->map.text);
+    g_string_append_printf(text, "\n%s\n", s->reduce.text ? s->reduce.text : "");
+    for (guint i = 0; i < s->env->len; i++)
+        g_string_append_printf(text, "%s\n", (const char *)s->env->pdata[i]);
+    return text;
+}
+
+static GPtrArray *paths_in_spec(const struct spec *s)
+{
+    g_autoptr(GString) text = text_of_spec(s);
+    return spec_command_paths(text->str);
+}
+
+/* NULL unless it is a regular file with contents. */
+static GBytes *map_file(const char *path)
+{
+    if (!g_file_test(path, G_FILE_TEST_IS_REGULAR))
+        return NULL;
+    g_autoptr(GMappedFile) file = g_mapped_file_new(path, FALSE, NULL);
+    return file && g_mapped_file_get_length(file) ? g_mapped_file_get_bytes(file) : NULL;
+}
+
+static struct bytes view(GBytes *b)
+{
+    return bytes_of(g_bytes_get_data(b, NULL), g_bytes_get_size(b));
+}
+
+/* Of GBytes. */
+static GPtrArray *collect(const struct spec *s)
+{
+    GPtrArray *all = g_ptr_array_new_with_free_func((GDestroyNotify)g_bytes_unref);
+    g_ptr_array_add(all, g_string_free_to_bytes(text_of_spec(s)));
+    for (guint i = 0; i < s->files->len; i++) {
+        GBytes *side = map_file(((const struct spec_file *)s->files->pdata[i])->name);
+        if (side)
+            g_ptr_array_add(all, side);
+    }
+    g_autoptr(GPtrArray) paths = paths_in_spec(s);
+    for (guint i = 0; i < paths->len; i++) {
+        g_autoptr(GBytes) file = map_file(paths->pdata[i]);
+        if (file && !memchr(view(file).p, '\0', MIN(view(file).n, TEXT_PROOF_BYTES)))
+            g_ptr_array_add(all, TAKE(file));
+    }
+    return all;
+}
+
+void sources_append(const struct spec *s, size_t limit, GString *to)
+{
+    g_autoptr(GPtrArray) all = collect(s);
+    for (guint i = 0; i < all->len; i++) {
+        const struct bytes b = view(all->pdata[i]);
+        g_string_append_len(to, (const char *)b.p, (gssize)MIN(b.n, limit));
+    }
+}
+
+bool sources_mention(const struct spec *s, const char *word)
+{
+    g_autoptr(GPtrArray) all = collect(s);
+    for (guint i = 0; i < all->len; i++) {
+        const struct bytes b = view(all->pdata[i]);
+        if (memmem(b.p, b.n, word, strlen(word)))
+            return true;
+    }
+    return false;
+}
+
+bool sources_have_files(const struct spec *s)
+{
+    g_autoptr(GPtrArray) paths = paths_in_spec(s);
+    return s->files->len || paths->len;
+}
