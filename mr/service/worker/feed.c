@@ -373,7 +373,9 @@ static int feed_container(struct feeder *f, struct volume_file *file, const stru
     int rc = is_pinned(f, s, &f->attr) ? 0 : check_input(f, s); /* Its format was not known before. */
     if (rc == 0)
         rc = feed_segment_head(f, &whole);
-    return rc ? rc : feed_bytes(f, file, s, 0, f->a->finds_headings ? s->end : s->size);
+    if (rc == 0 && spec_converts_lines(f->a->spec)) /* UTF-16, which has lines after all */
+        rc = feed_trim(f, file, &whole);
+    return rc ? rc : feed_bytes(f, file, s, 0, f->a->finds_headings ? MIN(s->end, whole.size) : whole.size);
 }
 
 static int feed_file(struct feeder *f, struct volume_file *file, uint32_t i)

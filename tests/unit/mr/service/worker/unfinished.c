@@ -102,6 +102,12 @@ TEST(each_format_has_its_own_end_of_a_record)
     check(CSV_SUM, TEXT("\377\376k\0,\0v\0\n\0a\0,\0001\0\n\0a\0,\0002\0"), TEXT("5\0"), "a,1\n");
 }
 
+TEST(an_unfinished_line_of_utf16_has_no_words)
+{
+    check("map: @words\n", TEXT("\377\376a\0\n\0b\0"), TEXT("c\0"), "a\t1\n");
+    check("map: @words\n", TEXT("\377\376a\0\n\0b\0\n\0"), TEXT("c\0"), "a\t1\nb\t1\n");
+}
+
 TEST(a_table_whose_header_is_unfinished_is_empty)
 {
     check(CSV_SUM, TEXT("k,"), TEXT("v\na,1\n"), "");
