@@ -190,6 +190,9 @@ static int find_input(struct run *r)
     int rc = s->stage ? take_made(r) : glob_inputs(&q, &r->arena, r->files, &why);
     if (rc < 0 && s->stage)
         return rc;
+    if (rc == 0 && !s->stage && !s->check &&
+        s->each != EACH_FILE) /* An item must not change at all. */
+        local_volume_pin(r->j->v, r->files);
     if (rc == 0)
         rc = compressed_split_check(s, r->files, &why);
     if (rc == 0 && !s->stage) {

@@ -12,9 +12,12 @@
 #include <string.h>
 #include <unistd.h>
 #include "fs/path.h"
+#include "mr/glob.h"
+#include "mr/local/pin.h"
 
 struct volume {
     GPtrArray *paths; /* of char *: FS_ROOT is the first */
+    GHashTable *pins; /* of struct local_pin, by the inode number in it */
     GHashTable *inos; /* key_of a file -> its number */
 };
 
@@ -39,6 +42,7 @@ struct volume *local_volume_create(const char *root)
 {
     struct volume *v = g_new0(struct volume, 1);
     v->paths = g_ptr_array_new_with_free_func(g_free);
+    v->pins = g_hash_table_new_full(g_int64_hash, g_int64_equal, NULL, g_free);
     g_ptr_array_add(v->paths, g_strdup(strcmp(root, "/") == 0 ? "" : root));
     v->inos = g_hash_table_new(NULL, NULL);
     struct stat st;
@@ -50,6 +54,7 @@ struct volume *local_volume_create(const char *root)
 void local_volume_destroy(struct volume *v)
 {
     g_ptr_array_unref(v->paths);
+    g_hash_table_unref(v->pins);
     g_hash_table_unref(v->inos);
     g_free(v);
 }
@@ -110,7 +115,27 @@ int volume_getattr(struct volume *v, fs_ino ino, struct volume_attr *ret)
     if (stat(local_volume_path(v, ino), &st) < 0)
         return -errno;
     *ret = attr_of(&st, ino);
+    struct local_pin *pin = g_hash_table_lookup(v->pins, &ino);
+    if (pin)
+        local_pin_prove(pin, local_volume_path(v, ino), ret);
     return 0;
+}
+
+/* A file that cannot be read now gets its error from the task. */
+void local_volume_pin(struct volume *v, GArray *files)
+{
+    for (guint i = 0; i < files->len; i++) {
+        struct glob_file *f = &g_array_index(files, struct glob_file, i);
+        struct volume_attr now = {0};
+        struct local_pin pin;
+        if (volume_getattr(v, f->ino, &now) < 0 || !now.size ||
+            !local_pin_take(local_volume_path(v, f->ino), &now, files->len, &pin))
+            continue;
+        f->size = now.size;
+        f->data_version = now.data_version;
+        struct local_pin *kept = g_memdup2(&pin, sizeof pin);
+        g_hash_table_replace(v->pins, &kept->attr.ino, kept);
+    }
 }
 
 int volume_resolve(struct volume *v, const struct volume_caller *who UNUSED, const char *path,
