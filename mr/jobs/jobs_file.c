@@ -144,6 +144,7 @@ static const char readme[] =
     "    timeout     time without progress before an attempt fails (10m)\n"
     "    memory      memory limit of each process (1G)\n"
     "    disk        size limit of each file that a task writes (10G for commands)\n"
+    "    expansion   how many times compressed text may expand beyond 10G, or any (200 or 1000)\n"
     "    cpu         CPU time limit of each process (none)\n";
 
 /* --- texts ------------------------------------------------------------------------------------ */

@@ -23,8 +23,8 @@ expect_fail run "seq 100 1<>$T/in/2" -- 'input changed: /in/2'
 
 say "a spec that does not end is refused"
 expect_fail raftfs-run -m "$T" /dev/zero -- 'more than 65536 bytes'
-seq 20000 >long.job
-cat long.job | {
+bytes=$(seq 20000 | wc -c)
+seq 20000 | {
     expect_fail raftfs-run -m "$T" /dev/stdin -- 'more than 65536 bytes'
-    same "$(wc -c)" $(($(wc -c <long.job) - 65537)) "what is left in the pipe"
+    same "$(wc -c)" $((bytes - 65537)) "what is left in the pipe"
 }
