@@ -25,7 +25,10 @@ struct expansion {
 static inline struct expansion expansion_of(enum compression c, uint32_t ratio, uint64_t free_bytes)
 {
     const bool is_weak = c == COMPRESSION_GZ || c == COMPRESSION_LZ4;
-    return (struct expansion){ratio ? ratio : is_weak ? EXPANSION_GZ_LZ4 : EXPANSION_OTHERS, free_bytes};
+    return (struct expansion){ratio     ? ratio
+                              : is_weak ? EXPANSION_GZ_LZ4
+                                        : EXPANSION_OTHERS,
+                              free_bytes};
 }
 
 /* For a split of `length` bytes in a file of `size`. No task sees all the text, so each has its share of the free

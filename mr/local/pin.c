@@ -47,7 +47,8 @@ void local_pin_prove(struct local_pin *pin, const char *path, struct volume_attr
     uint64_t digest;
     if (now->size <= pin->attr.size)
         return;
-    const bool is_checked = now->size == pin->checked.size && now->mtime_ns == pin->checked.mtime_ns;
+    const bool is_checked =
+        now->size == pin->checked.size && now->mtime_ns == pin->checked.mtime_ns;
     if (!is_checked &&
         (!digest_file(path, pin->attr.size, pin->sample_bytes, &digest) || digest != pin->digest))
         return;

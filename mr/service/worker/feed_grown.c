@@ -95,7 +95,9 @@ static int find_last_record(struct feeder *f, struct volume_file *file,
     const struct spec *spec = f->a->spec;
     struct bytes head = BYTES_NONE;
     struct record_scan start;
-    const size_t n_head = spec->table.syntax ? TABLE_HEAD_BYTES : is_whole_file(s) ? RECORD_SCAN_NEXT : 0;
+    const size_t n_head = spec->table.syntax ? TABLE_HEAD_BYTES
+                          : is_whole_file(s) ? RECORD_SCAN_NEXT
+                                             : 0;
     *ret_owned = false;
     int rc = n_head ? feed_read_private(f, file, s, 0, MIN(s->size, n_head), &head) : 0;
     if (rc < 0)

@@ -12,7 +12,8 @@ struct held_text {
     bool has_scan; /* It begins once the head is there. */
     struct record_scan scan;
     GByteArray *text;
-    uint64_t first, taken, released; /* offsets: of `text`, of the next byte to take, of the first held one */
+    uint64_t first, taken,
+        released; /* offsets: of `text`, of the next byte to take, of the first held one */
 };
 
 struct held_text *held_text_create(const struct spec *s, bool at_start)
@@ -33,7 +34,8 @@ static void scan_new_text(struct held_text *h)
 {
     const size_t n_head = h->at_start ? MIN(h->text->len, TABLE_HEAD_BYTES) : 0;
     if (!h->has_scan)
-        record_scan_init(&h->scan, &h->spec->format, &h->spec->table, bytes_of(h->text->data, n_head));
+        record_scan_init(&h->scan, &h->spec->format, &h->spec->table,
+                         bytes_of(h->text->data, n_head));
     h->has_scan = true;
     const size_t scanned = h->scan.at - h->first;
     if (h->text->len > scanned)

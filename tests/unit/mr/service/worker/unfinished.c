@@ -117,9 +117,11 @@ TEST(only_the_split_in_which_the_record_begins_leaves_it_out)
 {
     g_autofree char *line = g_strnfill(KIB(200), '1');
     g_autofree char *quoted = g_strdup_printf("\"%s", rows("", "a,1\n", 50000, "").p);
-    check("split: 64K\nreduce: @sum\n", rows("", "a\t1\n", 80000, "a\t2"), TEXT("5\n"), "a\t80000\n");
+    check("split: 64K\nreduce: @sum\n", rows("", "a\t1\n", 80000, "a\t2"), TEXT("5\n"),
+          "a\t80000\n");
     check("split: 64K\nreduce: @sum\n", rows("", "a\t1\n", 16384, line), TEXT("5\n"), "a\t16384\n");
-    check("split: 64K\n" CSV_SUM, rows("k,v\n", "a,1\n", 30000, quoted), TEXT("\",5\n"), "a,30000\n");
+    check("split: 64K\n" CSV_SUM, rows("k,v\n", "a,1\n", 30000, quoted), TEXT("\",5\n"),
+          "a,30000\n");
 }
 
 /* In a buffer that the next call but one overwrites. */
@@ -147,7 +149,8 @@ TEST(the_snapshot_of_a_job_cuts_no_record)
 {
     check("snapshot: yes\nmap: cat\n", TEXT("1\n25"), TEXT("00\n"), "1\n");
     check("snapshot: yes\nmap: cat\n", TEXT("1\n25"), BYTES_NONE, "1\n25\n");
-    check("snapshot: yes\nreduce: @sum\n", rows("", "a\t1\n", 400000, "a\t2"), TEXT("5\n"), "a\t400000\n");
+    check("snapshot: yes\nreduce: @sum\n", rows("", "a\t1\n", 400000, "a\t2"), TEXT("5\n"),
+          "a\t400000\n");
 }
 
 TEST(a_log_that_was_written_anew_tells_nothing_about_its_snapshot)
@@ -180,8 +183,8 @@ TEST(an_update_reads_the_record_once)
 
 TEST(an_update_reads_a_row_that_was_cut_at_a_newline_within_quotes)
 {
-    check_update(CSV_SUM, rows("k,v,note\n", "a,1,\n", 100000, "b,2,\"one\n"), TEXT("two\"\nc,3,\n"),
-                 "a,100000\nb,2\nc,3\n");
+    check_update(CSV_SUM, rows("k,v,note\n", "a,1,\n", 100000, "b,2,\"one\n"),
+                 TEXT("two\"\nc,3,\n"), "a,100000\nb,2\nc,3\n");
 }
 
 TEST(a_run_of_the_old_rules_gets_the_unfinished_line)
