@@ -34,7 +34,7 @@ job_prints "w w w w w w r" own "$(rights_at '"$PWD"' /tmp /var/tmp /dev/shm /dev
 job_prints "n1 mr tmp 1" data "cd /opt/raftfs/cluster && ls . && ls n1 && ls n1/mr && ls n1/mr/tmp | wc -l"
 job_prints "text account localhost" names "cat $T/mnt/in; id -un; getent hosts 127.0.0.1 | awk '{ print \$2; exit }'"
 job_prints "0 1 2 3" descriptors 'ls /proc/self/fd'
-job_prints 0 processes 'cat /proc/[0-9]*/comm | grep -cx raftfsd; true'
+job_prints "" processes 'grep -lx raftfsd /proc/[0-9]*/comm; true'
 [ "$(uname -m)" = x86_64 ] && keyctl=250 || keyctl=219
 job_prints "Function not implemented" keyrings "perl -le 'syscall($keyctl, 0, -4, 0) < 0 and print \$!'"
 job_prints "" leaves "touch /tmp/${T##*/}.left /dev/shm/${T##*/}.left; ipcmk -Q >/dev/null"
@@ -49,13 +49,13 @@ job_prints 3 device 'head -c 3 /srv/zero | wc -c'
 
 chmod 644 cluster/ca.key cluster/client.conf
 ctl set job-access "/opt/raftfs/cluster $T/shared:rw" >/dev/null || fail "set"
-job_prints "r 0" keys "cd /opt/raftfs/cluster; $(rights_at client.conf); cat *.key n1/identity | wc -c"
+job_prints r keys "cd /opt/raftfs/cluster; $(rights_at client.conf); cat *.key n1/identity; true"
 chmod 600 cluster/ca.key
 
 say "each item begins with an empty /tmp, and mounts in it keep their files"
-seq 3 >mnt/lines
-job_input=/lines job_prints "1 2 3" items "ls /tmp/f /dev/shm/f 2>&-; touch /tmp/f /dev/shm/f $T/shared/\$1; echo \$1" "each: line"
-same "$(cd shared && echo *) $(cat mnt/in)" "1 2 3 text" "the files in mounts below /tmp"
+items=$(seq 100 199 | tee mnt/lines | xargs) # more than there are tasks
+job_input=/lines job_prints "$items" items "ls /tmp/f /dev/shm/f 2>&-; touch /tmp/f /dev/shm/f $T/shared/\$1; echo \$1" "each: line"
+same "$(cd shared && echo *) $(cat mnt/in)" "$items text" "the files in mounts below /tmp"
 
 say "all"
 ctl set job-access all >/dev/null || fail "set"

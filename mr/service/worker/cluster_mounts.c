@@ -36,16 +36,17 @@ struct cluster_mounts {
     GPtrArray *all;
 };
 
-static void free_question(struct question *q)
+static void forget_question(struct raftfs *r)
 {
-    ask_finish(q);
-    g_free(q);
+    if (r->question)
+        ask_finish(r->question);
+    g_free(TAKE(r->question));
 }
 
 static void free_raftfs(void *raftfs)
 {
     struct raftfs *r = raftfs;
-    g_clear_pointer(&r->question, free_question);
+    forget_question(r);
     g_ptr_array_unref(r->paths);
     g_free(r);
 }
@@ -139,7 +140,7 @@ static void follow_table(struct cluster_mounts *m)
 static void begin_question(struct raftfs *r, struct fork_server *server, uint64_t now)
 {
     if (r->question && ask_has_ended(r->question))
-        g_clear_pointer(&r->question, free_question);
+        forget_question(r);
     if (r->question || !r->top || now < r->due_ms)
         return;
     r->question = g_new(struct question, 1);

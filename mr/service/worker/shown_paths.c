@@ -46,8 +46,8 @@ static void add_matches(GPtrArray *to, const char *path, const char *pattern)
 static char *expand_home(const char *path, uint32_t uid)
 {
     struct passwd pw, *found = NULL;
-    g_autofree char *buf = g_malloc(PASSWD_BYTES);
-    getpwuid_r(uid, &pw, buf, PASSWD_BYTES, &found);
+    char buf[PASSWD_BYTES];
+    getpwuid_r(uid, &pw, buf, sizeof buf, &found);
     if (!found || *pw.pw_dir != '/')
         return NULL;
     g_autofree char *home = g_canonicalize_filename(pw.pw_dir, NULL);
@@ -92,9 +92,9 @@ void shown_paths_init(struct shown_paths *p, const struct mr_service_options *no
 
 void shown_paths_finish(struct shown_paths *p)
 {
-    g_clear_pointer(&p->read_only, g_ptr_array_unref);
-    g_clear_pointer(&p->writable, g_ptr_array_unref);
-    g_clear_pointer(&p->covered, g_ptr_array_unref);
+    g_ptr_array_unref(p->read_only);
+    g_ptr_array_unref(p->writable);
+    g_ptr_array_unref(p->covered);
 }
 
 /* The length of the longest that contains `path`; 0: none does. */
