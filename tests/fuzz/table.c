@@ -2,6 +2,7 @@
 /* Tables: a spec's keys, a NUL, and a file. Reading the file in two splits gives what reading it whole
  * does, if the second begins where the proof of its quote state says. */
 #include "mr/spec/spec.h"
+#include "mr/table/padding.h"
 #include "mr/table/quote_state.h"
 #include "mr/table/reader.h"
 #include "mr/table/text_form.h"
@@ -34,8 +35,14 @@ static bool read_part(const struct spec *s, struct bytes file, size_t from, size
         table_expect_headings(r, first);
     if (!from && to < file.n && table_examine_head(r, file, &msg) < 0)
         return false;
-    return (!from || table_resume(r, file, from, &msg) == 0) &&
-           table_feed(r, bytes_of(file.p + from, to - from), &msg) == 0 && table_end(r, &msg) == 0;
+    if ((from && table_resume(r, file, from, &msg) < 0) ||
+        table_feed(r, bytes_of(file.p + from, to - from), &msg) < 0 || table_flush(r, &msg) < 0)
+        return false;
+    struct padding_scan beyond = {s->table.sep};
+    padding_scan_feed(&beyond, bytes_of(file.p + to, file.n - to));
+    if (beyond.other)
+        table_row_follows(r);
+    return table_end(r, &msg) == 0;
 }
 
 /* The start of a record in the second half; 0: none was found. */
@@ -97,6 +104,8 @@ void fuzz_seeds(void)
     SEED("format: tsv\nwhere: 1 !~ ^#\nmap: cat\n\0\n\n\n#\na\n");
     SEED("format: csv\nheader: yes\nmap: cat\n\0c, a, \"b\"\n1, \"x,\ny\", 3\r\n4\n5,6,7,8\n,,\n");
     SEED("sep: ,\nheader: yes\nmap: cat\n\0b,c,a\n1,\"x,y\",3\n4\n5,\"6,7,8\n");
+    SEED("format: csv\nheader: yes\nmap: cat\n\0"
+         "sep=,\r\na,b\r\n'=1,\"'-x|\"\r\n,\r\n,\r\n,\r\n,\r\n,\r\n,\r\n\"c\",d\r\n,\r\n\r\n,");
     SEED("sep: BLANKS\nmap: @select 2,1:2-\n\0 a  b\tc\nd e\nf g h\n");
     SEED("format: jsonl\nwhere: .n != 0\nmap: @select .u.id,.t[1] .u,.x?\n\0"
          "{\"u\":{\"id\":\"\\u00e4\\n\"},\"t\":[1,[true,null]],\"n\":-1.5e3}\n{\"n\":1}\n{}\n");
