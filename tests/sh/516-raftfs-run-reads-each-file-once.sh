@@ -19,3 +19,7 @@ sums '/in/** /in/total' 112
 expect_fail run /in -- "would not be read"
 ln -s moved mnt/in/gone || fail "ln"
 expect_fail run '/in/*' -- "which is not there"
+
+say "the exceptions of a specification apply"
+printf '%s\n' 'input: /in/*' 'each: file' 'skip-bad: 1' 'map: echo item' >items.job
+same "$("$bin/mr/local/raftfs-run" -m mnt items.job | wc -l)" 3 "the items"
