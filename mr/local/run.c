@@ -185,8 +185,13 @@ static int find_input(struct run *r)
     const struct spec *s = r->spec;
     struct errmsg why;
     unsigned line = s->input_line;
-    const struct glob_request q = {
-        r->j->v, &r->who, s->inputs, SEARCH_MS, .output = s->output, .skips_own = s->incremental};
+    const struct glob_request q = {r->j->v,
+                                   &r->who,
+                                   s->inputs,
+                                   SEARCH_MS,
+                                   .output = s->output,
+                                   .skips_own = s->incremental,
+                                   .rules = glob_rules_of(s, false)};
     int rc = s->stage ? take_made(r) : glob_inputs(&q, &r->arena, r->files, &why);
     if (rc < 0 && s->stage)
         return rc;
