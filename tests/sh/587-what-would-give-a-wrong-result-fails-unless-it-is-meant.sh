@@ -91,6 +91,12 @@ fails_with 'and decompress it in the command' 'input: /a.tar.gz' 'map: grep -a f
 gives found 'input: /a.tar' 'split: file' 'map: grep -a found'
 gives found 'input: /a.tar.gz' 'split: file' 'map: zcat | grep -a found'
 
+say "a binary file is split between its members"
+head -c 300000 /dev/urandom | bzip2 >member && yes member | head -n 80 | xargs cat >big.bz2 || fail "bzip2"
+fails_with 'write split: 1T; or split: 16M' 'input: /big.bz2' 'map: wc -c'
+gives 24000000 'input: /big.bz2' 'split: 1T' 'map: wc -c'
+run 'input: /big.bz2' 'split: 16M' 'map: wc -c' >out 2>err || fail "$(cat err)"
+
 say "a command misses a file in in/"
 mkdir mixed && echo 1 >mixed/a.csv && echo 2 >mixed/b.txt
 mixed='input: /mixed
