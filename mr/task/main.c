@@ -210,6 +210,7 @@ static int read_spec(struct task *t, const struct arguments *a)
         rc = spec_parse_stage("spec", text, n, (unsigned)a->stage, &t->spec, &t->msg);
     if (rc == 0) /* A worker of 0.7.0 starts this program once its package is upgraded. */
         t->spec->old_rules = t->spec->table.old_rules = !a->new_rules && !a->raw;
+    t->remarks.old_rules = rc == 0 && t->spec->old_rules;
     if (rc == 0 && a->legacy_tables) /* from a worker of 0.7.0 whose package was upgraded */
         rc = errmsg_set(&t->msg, -ERR_CONFIG,
                         "the node was upgraded, and reads tables differently from the other tasks "

@@ -292,7 +292,6 @@ static void show_remarks(const struct remarks *all, GString *out)
 
 int task_check(struct task *t)
 {
-    t->remarks.old_rules = t->spec->old_rules;
     struct check c = {.t = t, .input = {.t = t}};
     const struct table_sink sink = {show_rows, show_text,   t->spec->skip_bad ? count_bad : NULL,
                                     &c,        &t->remarks, follows_headers};

@@ -555,7 +555,6 @@ static void on_merge(void *task)
 
 int task_map(struct task *t)
 {
-    t->remarks.old_rules = t->spec->old_rules;
     struct map m = {.t = t, .input = {.t = t}, .out = {.lines = &m.lines, .sep = t->spec->sep}};
     if (t->spec->skip_bad || t->sample) /* the last record of a sample may be cut */
         m.out.skipper = (struct skipper){skip_line, &m};

@@ -294,7 +294,6 @@ static int reduce(struct reduce *r)
 
 int task_reduce(struct task *t)
 {
-    t->remarks.old_rules = t->spec->old_rules;
     struct reduce r = {.t = t, .pass_fd = -1};
     const char *name = g_getenv("MR_TASK");
     t->place = name ? name : "-";

@@ -272,18 +272,28 @@ static int not_text(struct input *in, const char *remedy)
 
 /* Judges what was decompressed, once that is all of the file or of its first split. The plan cannot keep
  * such a file whole, because nodes do not decompress. Its pieces may be right for the command. */
-static void check_binary(struct input *in)
+static int check_binary(struct input *in)
 {
+    struct task *t = in->t;
     g_autofree struct binary_sample *sample = TAKE(in->sample);
     if (!sample || !binary_detect(sample))
-        return;
-    if (in->marked) {
-        remarks_add(&in->t->remarks, REMARK_WARNING, "binary",
-                    "%s is not text, but the command got it in pieces (write split: 1T)", in->path);
-        return;
+        return 0;
+    if (!in->marked) {
+        t->one_record = true;
+        in->open_line = false;
+        return 0;
     }
-    in->t->one_record = true;
-    in->open_line = false;
+    if (t->spec->own_split || t->sample) {
+        remarks_add(&t->remarks, REMARK_WARNING, "binary",
+                    "%s is not text, but the command got it in pieces (write split: 1T)", in->path);
+        return 0;
+    }
+    const int rc = remarks_object(&t->remarks, &t->msg, -ERR_FORMAT, "binary",
+                                  "%s is not text, but the command got it in pieces (write split: "
+                                  "1T; or split: 16M, if pieces are meant)",
+                                  in->path);
+    t->fatal |= rc < 0;
+    return rc;
 }
 
 static int next_text(struct input *in, uint8_t *p, size_t *ret_n)
@@ -294,7 +304,7 @@ static int next_text(struct input *in, uint8_t *p, size_t *ret_n)
         if (rc > 0 && in->sample)
             binary_sample_add(in->sample, bytes_of(p, n));
         if (rc == 0 && !in->container)
-            check_binary(in);
+            rc = check_binary(in);
         if (rc < 0)
             return rc;
         if (in->container && in->marked)
