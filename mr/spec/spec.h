@@ -15,6 +15,7 @@
 #include "cluster/base/err.h"
 #include "cluster/base/level.h"
 #include "mr/base/format.h"
+#include "mr/base/formula.h"
 #include "mr/base/order.h"
 #include "mr/base/compression.h"
 #include "mr/base/container.h"
@@ -173,7 +174,7 @@ struct spec {
     char *sort_text, *partition_text; /* as written; NULL: not given */
     enum compression out_compression;
     enum out_header out_header;
-    bool out_formulas;            /* a report has them without guards (spec_text.h) */
+    bool out_formulas;            /* a report has them without guards (mr/base/formula.h) */
     struct selection out_columns; /* the names in it; none: those of the selected columns */
     /* Of a @join of columns; otherwise empty. Its map is then BUILTIN_SELECT, whatever its text. */
     struct selection join_columns[JOIN_SIDES];
@@ -399,6 +400,20 @@ static inline bool spec_splits_members(const struct spec *s)
 {
     return s->format.kind != FORMAT_CSV && table_first_line(&s->table) == 1 &&
            !(s->table.header && s->table.comment);
+}
+
+/* Does the map convert UTF-16, and remove a byte order mark, although it reads no table? Such a file is not split. */
+static inline bool spec_converts_lines(const struct spec *s)
+{
+    return (s->map.builtin == BUILTIN_WORDS || s->map.builtin == BUILTIN_GREP) && !s->stage &&
+           s->format.kind == FORMAT_LINE && !s->table.syntax && !s->old_rules;
+}
+
+/* Is the result a report, in which built-ins guard what would be a formula? */
+static inline bool spec_guards_formulas(const struct spec *s)
+{
+    return spec_is_last_stage(s) && s->out_header && s->records.kind == FORMAT_CSV &&
+           s->records.sep != FORMULA_GUARD && !s->out_formulas && !s->old_rules;
 }
 
 static inline bool spec_exit_ok(const struct spec *s, int code)

@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <string.h>
 #include <unistd.h>
-#include "mr/spec/spec_text.h"
 #include "mr/table/text_form.h"
 #include "mr/task/builtin/builtin.h"
 #include "mr/task/builtin/row_text.h"

@@ -5,7 +5,6 @@
 #include <string.h>
 #include <sys/sendfile.h>
 #include <unistd.h>
-#include "mr/spec/spec_text.h"
 #include "mr/task/sort/sort_key.h"
 #include "mr/task/process/command.h"
 #include "mr/task/process/file_command.h"

@@ -3,7 +3,6 @@
 
 #include <fcntl.h>
 #include <string.h>
-#include "mr/spec/spec_text.h"
 #include "mr/table/padding.h"
 #include "mr/table/reader.h"
 #include "mr/table/text_form.h"

@@ -11,7 +11,6 @@
 #include "mr/service/binary_file.h"
 #include "mr/service/compressed_split.h"
 #include "mr/service/worker/split.h"
-#include "mr/spec/spec_text.h"
 #include "mr/table/text_form.h"
 
 #define SAMPLE_WHOLE_MAX MIB(16) /* after so many bytes, a sample takes no more whole files */

@@ -3,7 +3,6 @@
 
 #include <string.h>
 #include "mr/base/utf8.h"
-#include "mr/spec/spec_text.h"
 #include "mr/task/builtin/words.h"
 
 #define ENCODING_SAMPLE KIB(16) /* of each piece of input */

@@ -4,7 +4,6 @@
 
 #include <string.h>
 #include <unistd.h>
-#include "mr/spec/spec_text.h"
 #include "mr/table/reader.h"
 #include "mr/task/io/input.h"
 
