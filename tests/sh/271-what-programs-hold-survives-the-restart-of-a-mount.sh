@@ -6,6 +6,7 @@
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/restart.sh"
 cluster_start 1
+jobs_may_use "$T"
 await_level cluster
 mount_kind second
 cat >hold.py <<'PY'
