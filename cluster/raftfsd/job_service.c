@@ -14,6 +14,7 @@
 #include "cluster/base/program.h"
 #include "cluster/base/clock.h"
 #include "cluster/http/exposition.h"
+#include "cluster/node/member/settings.h"
 #include "cluster/raftfsd/local_reader.h"
 #include "mr/jobs/overview.h"
 #include "mr/service/service.h"
@@ -201,6 +202,18 @@ static uint64_t age_s(const struct mr_result *r)
     return (now - MIN(now, r->verified_ns)) / 1000000000;
 }
 
+/* The counter by which health learns that this node does not confine what it should; or NULL. */
+static const char *confinement_counter(const struct job_service *s)
+{
+    const char *cause;
+    const enum mr_confinement state = mr_service_confinement(s->mr, &cause);
+    struct job_policy policy;
+    if (state == MR_CONFINES || !node_job_policy(s->node, &policy) || policy.access == JOBS_OFF ||
+        node_setting(s->node, SETTING_JOB_ACCESS) == REACH_ALL)
+        return NULL;
+    return state == MR_IN_CONTAINER ? "commands_unconfined" : "commands_refused";
+}
+
 uint32_t job_service_counters(const struct job_service *s, struct counter *ret, uint32_t max)
 {
     g_autoptr(GArray) results = mr_service_results(s->mr);
@@ -217,6 +230,9 @@ uint32_t job_service_counters(const struct job_service *s, struct counter *ret, 
     };
     uint32_t n = results->len ? MIN(max, ARRAY_LEN(all)) : 0;
     memcpy(ret, all, n * sizeof *all);
+    const char *confinement = confinement_counter(s);
+    if (confinement && n < max)
+        ret[n++] = (struct counter){bytes_str(confinement), 1};
     return n;
 }
 

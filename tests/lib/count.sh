@@ -1,6 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# count.sh DIR - in a new Debian: an ordinary user counts words in the mount DIR, as tr, sort and uniq do.
+# count.sh DIR - in a new Debian: an ordinary user counts words in the mount DIR, as tr, sort and uniq do. A command
+# does not see the node's /tmp.
 set -eux
 cd "$1"
 mkdir text
@@ -12,3 +13,5 @@ cat jobs/wc/wait
 cat jobs/wc/out/part-* | LC_ALL=C sort >/tmp/ours
 cat text/* | tr -cs A-Za-z '\n' | sed '/^$/d' | LC_ALL=C sort | uniq -c | awk '{ print $2 "\t" $1 }' | LC_ALL=C sort >/tmp/theirs
 cmp /tmp/ours /tmp/theirs
+printf 'input: /text/*\nmap: [ ! -e /tmp/wc.job ] && cat >/tmp/own\ntries: 1\n' >jobs/confined.job
+grep ^done jobs/confined/wait

@@ -53,6 +53,9 @@ same "$(result_of pages 'input: /log\nmap: native: /pages.so\nreduce: native: /p
 say "the commands of jobs do not inherit the bundled libraries"
 result_of env 'input: /log\nmap: env\n' >environment
 grep -q ^PATH= environment && ! grep ^LD_ environment || fail "their environment"
+
+say "they are confined, although this C library lacks the calls for that"
+same "$(result_of confined 'input: /log\nmap: [ -e /home/ann ] || echo hidden\n')" hidden "the node's files"
 inside umount /mnt/kv || fail "umount"
 
 say "an ordinary user mounts a private store"
