@@ -9,6 +9,8 @@
 #include <unistd.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/fd.h"
+#include "mr/task/confine/confine.h"
+#include "mr/task/process/missing_paths.h"
 #include "mr/task/process/pipe_guard.h"
 
 #define PROGRESS_MS 200
@@ -133,20 +135,16 @@ void task_report(struct task *t, int rc)
 /* --- commands --------------------------------------------------------------------------------- */
 
 /* Tells which paths in a command are neither on this machine nor brought to it. */
-static void tell_missing(const char *command)
+static void tell_missing(const struct task *t, const char *command)
 {
-    char **words = g_strsplit_set(command, " \t\n|&;<>()'\"`=", -1);
-    unsigned n = 0;
-    for (char **w = words; *w && n < TASK_MISSING_MAX; w++) {
-        char *brought = g_strconcat(".", *w, NULL);
-        if (**w == '/' && strlen(*w) < PATH_MAX && access(*w, F_OK) < 0 &&
-            access(brought, F_OK) < 0) {
-            task_send(TASK_MISSING, bytes_str(*w));
-            n++;
-        }
-        g_free(brought);
-    }
-    g_strfreev(words);
+    g_auto(GStrv) env = task_env(t, NULL);
+    const char *search_path = "";
+    for (char **e = env; *e; e++) /* The last one counts. */
+        search_path = g_str_has_prefix(*e, "PATH=") ? *e + strlen("PATH=") : search_path;
+    g_autoptr(GPtrArray) paths =
+        missing_paths(command, t->spec->old_rules ? NULL : search_path, TASK_MISSING_MAX);
+    for (guint i = 0; i < paths->len; i++)
+        task_send(TASK_MISSING, bytes_str(paths->pdata[i]));
 }
 
 static const char *exit_hint(const char *command, int code)
@@ -164,7 +162,7 @@ int task_judge(struct task *t, const char *command, const char *input, int statu
 {
     if (t->sample || pipe_guard_succeeded(t->spec, status))
         return 0; /* a sample may break off anywhere */
-    tell_missing(command);
+    tell_missing(t, command);
     const char *at = input ? " at " : "", *file = input ? input : "";
     if (WIFSIGNALED(status)) {
         t->signal = WTERMSIG(status);
@@ -175,8 +173,9 @@ int task_judge(struct task *t, const char *command, const char *input, int statu
     t->exit_code = WEXITSTATUS(status);
     t->fatal = t->exit_code == 126 || t->exit_code == 127;
     g_autofree char *part = pipe_guard_explain(t->spec, command, status);
-    return errmsg_set(&t->msg, -ERR_FAILED, "exit status %d%s%s%s%s", t->exit_code, part,
-                      exit_hint(*part ? "" : command, t->exit_code), at, file);
+    return errmsg_set(&t->msg, -ERR_FAILED, "exit status %d%s%s%s%s%s", t->exit_code, part,
+                      exit_hint(*part ? "" : command, t->exit_code), confine_network_hint(), at,
+                      file);
 }
 
 char **task_env(const struct task *t, char *const *more)

@@ -8,8 +8,10 @@
 #include <stdio.h>
 #include <string.h>
 #include "mr/base/escape.h"
+#include "mr/base/remarks.h"
 #include "mr/job_acl.h"
 #include "mr/service/coord/incremental.h"
+#include "mr/service/remedy.h"
 #include "mr/stage.h"
 #include "mr/task/taskio.h"
 
@@ -145,6 +147,20 @@ int coord_publish_skipped(struct coord *c, const struct coord_job *j)
     return no;
 }
 
+static bool append_remedy(GString *text, const struct state_task *tasks, uint32_t n)
+{
+    struct remark r;
+    for (uint32_t i = 0; i < n; i++)
+        for (uint32_t k = 0; coord_skipped_by(&tasks[i].rec) && k < tasks[i].rec.n_counters; k++)
+            if (remark_parse(tasks[i].rec.counters[k].name, &r) &&
+                bytes_eq(r.topic, bytes_str(REMEDY_TOPIC))) {
+                g_string_append(text, "\nremedy:  ");
+                escape_line(text, r.text);
+                return true;
+            }
+    return false;
+}
+
 int coord_fail_skipped(struct coord *c, struct coord_job *j)
 {
     GString *places = g_string_new(NULL), *text = g_string_new(NULL);
@@ -155,6 +171,8 @@ int coord_fail_skipped(struct coord *c, struct coord_job *j)
     if (no == 0)
         g_string_append_printf(text, "\nThey are in /jobs/%.*s/%sskipped.", (int)j->name.n,
                                (const char *)j->name.p, stage_mark(mark, j->rec.epoch));
+    if (!append_remedy(text, j->maps, j->rec.maps))
+        append_remedy(text, j->reduces, j->rec.reduces);
     int rc = coord_fail(c, j, text->str);
     g_string_free(places, TRUE);
     g_string_free(text, TRUE);

@@ -5,6 +5,7 @@
 #include <string.h>
 #include "mr/base/escape.h"
 #include "mr/resume.h"
+#include "mr/service/remedy.h"
 #include "mr/stage.h"
 #include "mr/single_reduce.h"
 
@@ -63,11 +64,18 @@ void task_error_text(GString *s, struct bytes name, const struct spec *spec,
     const uint8_t *nl = a->text.n ? memchr(a->text.p, '\n', a->text.n) : NULL;
     size_t first = nl ? (size_t)(nl - a->text.p) : a->text.n;
     g_string_append(s, "reason:  ");
-    escape_line(s, bytes_of(a->text.p, first));
+    const uint8_t *mark = first ? memmem(a->text.p, first, REMEDY_MARK, strlen(REMEDY_MARK)) : NULL;
+    const size_t reason = mark ? (size_t)(mark - a->text.p) : first;
+    escape_line(s, bytes_of(a->text.p, reason));
     g_string_append_printf(s, " (after %.1f s, %" PRIu64 " records in, %" PRIu64 " out), node %u\n",
                            a->ended_ns > a->started_ns ? (double)(a->ended_ns - a->started_ns) / 1e9
                                                        : 0.0,
                            a->records_in, a->records_out, a->node);
+    if (mark) {
+        g_string_append(s, "remedy:  ");
+        escape_line(s, bytes_of(mark + strlen(REMEDY_MARK), first - reason - strlen(REMEDY_MARK)));
+        g_string_append_c(s, '\n');
+    }
     if (first && g_strstr_len((const char *)a->text.p, (gssize)first, " s (timeout)"))
         g_string_append_printf(
             s, "remedy:  if it needs longer, write timeout: %" PRIu64 "m or more%s\n",

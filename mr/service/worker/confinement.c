@@ -5,7 +5,6 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
-#include "mr/base/remarks.h"
 #include "mr/service/worker/attempt_impl.h"
 #include "mr/service/worker/confiner.h"
 
@@ -137,19 +136,4 @@ void attempt_pass_confinement(const struct attempt *a, GPtrArray *argv, int *fds
     confiner_add_arguments(argv, &c->paths, c->network ? (int)*n : 0, a->spec->memory);
     if (c->network)
         fds[(*n)++] = job_network_fd(c->network);
-}
-
-void attempt_warn_of_network(struct attempt *a)
-{
-    struct remarks remarks CLEANUP(remarks_finish) = {0};
-    if (!attempt_tried_network(a))
-        return;
-    struct job_access wider = *attempt_access(a);
-    wider.network = true;
-    g_autofree char *command = job_access_command(&wider);
-    remarks_add(
-        &remarks, REMARK_WARNING, "network",
-        "a command tried to use the network, but had none; an administrator can allow it: %s",
-        command);
-    attempt_count(a, bytes_str(remarks.counters[0]), 1, false);
 }

@@ -28,5 +28,3 @@ const struct job_access *attempt_access(const struct attempt *a);
 
 /* Adds to the arguments of its process, and at most one descriptor to the *n in fds. */
 void attempt_pass_confinement(const struct attempt *a, GPtrArray *argv, int *fds, unsigned *n);
-/* Its process has succeeded: warns if that may have hidden a failure for want of the network. */
-void attempt_warn_of_network(struct attempt *a);

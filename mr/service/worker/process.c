@@ -17,6 +17,7 @@
 #include "mr/base/cgroup.h"
 #include "mr/base/column_map.h"
 #include "mr/service/skipped.h"
+#include "mr/service/worker/access_advice.h"
 #include "mr/service/worker/confinement.h"
 #include "mr/service/worker/tree_stamp.h"
 #include "mr/task/taskio.h"
@@ -460,8 +461,12 @@ static void record_text(struct process *p)
 {
     struct attempt *a = p->a;
     GString *t = g_string_new(a->msg.text);
-    if (p->log.last->len)
-        g_string_append_printf(t, "\n%s", p->log.last->str);
+    const GString *errors = p->log.last;
+    if (p->told_failed || p->timed_out)
+        attempt_advise_access(a, errors->str, t);
+    const size_t room = ATTEMPT_TEXT_MAX - MIN(t->len + 1, ATTEMPT_TEXT_MAX);
+    if (errors->len) /* Its end says the most. */
+        g_string_append_printf(t, "\n%s", errors->str + errors->len - MIN(errors->len, room));
     g_string_truncate(t, MIN(t->len, ATTEMPT_TEXT_MAX));
     a->end.text = arena_copy(&a->arena, bytes_of(t->str, t->len));
     g_string_free(t, TRUE);
@@ -532,7 +537,7 @@ int attempt_process(struct attempt *a, const struct split_record *splits, uint32
     a->end.records_in = a->records_in;
     a->end.records_out = p.has_output ? p.out.lines : a->records_out;
     if (rc == 0)
-        attempt_warn_of_network(a);
+        attempt_warn_of_access(a, p.log.last->str);
     if (rc == 0)
         rc = attempt_store_skipped(a);
     if (rc == 0 && p.has_output && !attempt_writes_candidates(a)) {

@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "cluster/base/fd.h"
+#include "mr/base/net_counters.h"
 #include "mr/base/remove_tree.h"
 #include "mr/task/confine/keyrings.h"
 #include "mr/task/confine/namespaces.h"
@@ -27,9 +28,16 @@ static struct {
     dev_t shm; /* `job-access` may put the node's in its place */
 } self;
 
-bool confine_has_network(void)
+const char *confine_network_hint(void)
 {
-    return !self.lacks_network;
+    if (!self.lacks_network)
+        return "";
+    int snmp = open("/proc/net/snmp", O_RDONLY | O_CLOEXEC);
+    int snmp6 = open("/proc/net/snmp6", O_RDONLY | O_CLOEXEC);
+    const bool has_tried = net_counters_show_attempt(snmp, snmp6);
+    close_fd(&snmp);
+    close_fd(&snmp6);
+    return has_tried ? " (it had no network)" : "";
 }
 
 static void empty_dir(const char *path)

@@ -27,6 +27,7 @@ NODISCARD int confine_start(const struct confinement *c, const char *dir, const 
 /* The last step, after sandbox_enter. */
 NODISCARD int confine_complete(struct errmsg *msg);
 
-bool confine_has_network(void);
+/* For the reason of a failed command: says if the job has tried to use a network that it does not have; or "". */
+const char *confine_network_hint(void);
 /* Empties the /tmp and /dev/shm of a confined task, but never a mount in them. */
 void confine_empty_temporary(void);

@@ -11,6 +11,7 @@
 #include "cluster/base/fd.h"
 #include "mr/base/escape.h"
 #include "mr/base/remove_tree.h"
+#include "mr/task/confine/confine.h"
 #include "mr/task/io/spool.h"
 #include "mr/task/process/run_dir.h"
 #include "mr/task/process/scratch.h"
@@ -224,7 +225,7 @@ static int leave_out(struct skipping *s, uint64_t from, uint64_t to)
 {
     struct piece b = {from, to};
     size_t n = (size_t)MIN(to - from, EXCERPT_BYTES);
-    char why[40];
+    char why[64];
     uint8_t *p = g_malloc(n + 1);
     ssize_t k = pread(s->in, p, n, (off_t)from);
     if (s->t->one_record)
@@ -234,7 +235,8 @@ static int leave_out(struct skipping *s, uint64_t from, uint64_t to)
     if (WIFSIGNALED(s->status))
         g_snprintf(why, sizeof why, "signal %d", WTERMSIG(s->status));
     else
-        g_snprintf(why, sizeof why, "exit status %d", WEXITSTATUS(s->status));
+        g_snprintf(why, sizeof why, "exit status %d%s", WEXITSTATUS(s->status),
+                   confine_network_hint());
     struct record r = {.key = bytes_of(p, (size_t)MAX(k, 0))};
     int rc = k < 0 ? file_error(s) : skip_record(s->t, &r, from, why);
     g_free(p);

@@ -46,7 +46,7 @@ foreach path : [
     'service/coord/quotas', 'service/coord/snapshots', 'service/coord/stages',
     'service/coord/removed_jobs', 'service/coord/spares', 'service/blank_lines',
     'service/coord/result_dir', 'service/coord/snapshot_queue', 'service/coord/update_cost',
-    'jobs/refusal', 'service/worker/command_advice', 'service/coord/adopt_rules',
+    'jobs/refusal', 'service/worker/access_advice', 'service/worker/command_advice', 'service/coord/adopt_rules',
     'jobs/resume_limits', 'service/coord/deleted_inputs', 'service/coord/renamed_inputs', 'service/worker/checkpoints',
     'service/coord/resume', 'service/coord/convert_tables', 'service/worker/bad_items',
     'service/worker/compressed', 'service/worker/extra_files', 'service/worker/growing_input',

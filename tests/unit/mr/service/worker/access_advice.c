@@ -1,0 +1,195 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What `error` and `skipped` say when a confined command lacks a path of the node, or the network. */
+#include "tests/unit/mr/rig.h"
+
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define SET "raftfsctl set job-access "
+/* Nothing listens in a job's own network. */
+#define CONNECT "bash -c ': </dev/tcp/127.0.0.1/1' 2>/dev/null"
+
+static struct rig g;
+static const char *dir; /* on the node */
+
+static void begin(void)
+{
+    rig_begin(&g, 1);
+    if (mr_service_confinement(g.node[1], &(const char *){0}) != MR_CONFINES) {
+        rig_end(&g);
+        skip();
+    }
+    rig_put(&g, "/in", "one\n");
+    dir = t_tmpdir();
+    T_OK(chmod(dir, 0777));
+}
+
+/* @D stands for `dir`. */
+static const char *expand(const char *text)
+{
+    g_autoptr(GString) s = g_string_new(text);
+    g_string_replace(s, "@D", dir, 0);
+    return g_intern_string(s->str);
+}
+
+static void put_program(const char *path, const char *text)
+{
+    g_autofree char *parent = g_path_get_dirname(expand(path));
+    T_OK(g_mkdir_with_parents(parent, 0755));
+    t_write_file(expand(path), expand(text), strlen(expand(text)));
+    T_OK(chmod(expand(path), 0755));
+}
+
+static const char *run(const char *lines)
+{
+    g_autofree char *spec = g_strconcat("input: /in\ntries: 1\n", expand(lines), "\n", NULL);
+    T_OK(rig_submit(&g, "x", spec));
+    return rig_wait(&g, "x");
+}
+
+/* That line of the error; "" if it has none. */
+static const char *remedy_of(const char *lines)
+{
+    assert_string_equal(run(lines), "failed");
+    const char *at = strstr(rig_cat(&g, "x", "error"), "\nremedy:  ");
+    g_autofree char *line = at ? g_strndup(at + 1, strcspn(at + 1, "\n")) : g_strdup("");
+    return g_intern_string(line);
+}
+
+/* The job fails, its error ends a line with the command that sets this list, and with that it succeeds. */
+static void expect_cure(const char *lines, const char *list)
+{
+    const char *remedy = remedy_of(lines), *before = g.job_access;
+    g_auto(GStrv) words = NULL;
+    T_CONTAINS(remedy, SET);
+    assert_true(g_shell_parse_argv(strstr(remedy, SET), NULL, &words, NULL));
+    assert_int_equal(g_strv_length(words), 4);
+    assert_string_equal(words[3], expand(list));
+    g.job_access = expand(list);
+    assert_string_equal(run(lines), "done");
+    g.job_access = before;
+}
+
+TEST(a_hidden_file_is_advised_as_a_side_input_first)
+{
+    begin();
+    put_program("@D/table", "a\n");
+    const char *remedy = remedy_of("map: cat @D/table");
+    T_CONTAINS(remedy, expand("do not see the node's @D/table"));
+    assert_true(strstr(remedy, "\"files\"") && strstr(remedy, "\"files\"") < strstr(remedy, SET));
+    rig_end(&g);
+}
+
+TEST(the_setting_keeps_its_list_and_cures_the_job)
+{
+    begin();
+    put_program("@D/table", "a\n");
+    g.job_access = "~/it's /a:rw network";
+    expect_cure("map: cat @D/table", "network /a:rw @D/table ~/it's");
+    expect_cure("reduce: test -e @D/table", "network /a:rw @D/table ~/it's");
+    expect_cure("map: cat @D/tab*", "network /a:rw @D ~/it's");
+    rig_end(&g);
+}
+
+TEST(a_program_gets_its_whole_installation)
+{
+    begin();
+    put_program("@D/tool/bin/tool", "#!/bin/sh\ncat @D/tool/share/data\n");
+    put_program("@D/tool/share/data", "a\n");
+    expect_cure("map: @D/tool/bin/tool", "@D/tool");
+    expect_cure("map: tool\nenv: PATH=@D/tool/bin:/usr/bin:/bin", "@D/tool");
+    rig_end(&g);
+}
+
+TEST(a_path_is_found_behind_a_link_or_in_a_script)
+{
+    begin();
+    put_program("@D/tool/bin/tool", "#!/bin/sh\n");
+    put_program("@D/shown/script", "#!@D/tool/bin/tool\n");
+    put_program("@D/shown/reader", "#!/bin/sh\ncat '@D/my data/a'\n");
+    put_program("@D/my data/a", "a\n");
+    T_OK(symlink("../tool/bin/tool", expand("@D/shown/link")));
+    g.job_access = expand("@D/shown");
+    expect_cure("map: @D/shown/link", "@D/shown @D/tool");
+    expect_cure("map: @D/shown/script", "@D/shown @D/tool");
+    expect_cure("map: @D/shown/reader", "@D/my\\ data @D/shown");
+    rig_end(&g);
+}
+
+TEST(a_write_needs_its_directory_writable)
+{
+    begin();
+    expect_cure("map: cat >@D/first", "@D:rw");
+    g.job_access = dir;
+    expect_cure("map: cp /etc/passwd @D/second", "@D:rw");
+    rig_end(&g);
+}
+
+TEST(neither_tmp_itself_nor_the_system_is_ever_opened)
+{
+    begin();
+    assert_true(g_str_has_suffix(remedy_of("map: sh /tmp/none.sh"), SET "'/tmp/none.sh'"));
+    assert_null(strstr(remedy_of("map: cat /tmp/*.csv"), SET));
+    assert_null(strstr(remedy_of("map: cat /var/tmp/$MR_JOB"), SET));
+    assert_null(strstr(remedy_of("map: cat >/usr/lib/none"), SET));
+    rig_end(&g);
+}
+
+TEST(a_list_that_is_too_long_to_print_is_not_cut_off)
+{
+    begin();
+    g_autofree char *list = g_strnfill(1000, 'a');
+    for (size_t i = 0; i < 1000; i += 100)
+        list[i] = '/';
+    g.job_access = list;
+    T_CONTAINS(remedy_of("map: cat @D/table"),
+               expand("list of raftfsctl set job-access: @D/table"));
+    rig_end(&g);
+}
+
+TEST(a_command_that_has_tried_the_network_is_told_so)
+{
+    begin();
+    g.job_access = "/a";
+    assert_true(g_str_has_suffix(remedy_of("map: " CONNECT), SET "'network /a'"));
+    g.job_access = "network";
+    assert_string_equal(remedy_of("map: " CONNECT), "");
+    rig_end(&g);
+}
+
+TEST(skipped_items_say_what_they_have_lacked)
+{
+    begin();
+    rig_put(&g, "/in", "bad\ngood\n");
+    assert_string_equal(run("each: line\nskip-bad: 1\nmap: [ $1 = good ] || " CONNECT), "done");
+    T_CONTAINS(rig_read(&g, "/jobs/x/skipped"), "no network");
+    assert_string_equal(run("each: line\nskip-bad: 1\nmap: [ $1 = good ] || cat @D/$1"), "done");
+    assert_null(strstr(rig_read(&g, "/jobs/x/skipped"), "network"));
+    T_CONTAINS(rig_cat(&g, "x", "status"), expand(SET "'@D'"));
+    rig_end(&g);
+}
+
+TEST(too_many_skipped_items_fail_with_the_setting)
+{
+    begin();
+    rig_put(&g, "/in", "one\ntwo\n");
+    T_CONTAINS(remedy_of("each: line\nskip-bad: 1\nmap: " CONNECT " $1"), SET "network");
+    rig_end(&g);
+}
+
+TEST(other_failures_get_no_such_advice)
+{
+    begin();
+    assert_string_equal(remedy_of("map: exit 3"), "");
+    assert_string_equal(remedy_of("map: cat /usr/share/none ./none $HOME/none"), "");
+    assert_string_equal(remedy_of("map: awk '/home/ { print } /one/ { exit 1 }'"), "");
+    assert_string_equal(remedy_of("map: grep /index.html"), "");
+    assert_string_equal(remedy_of("map: sort --none && cat /tmp/sorted"), "");
+    assert_string_equal(remedy_of("map: echo GET /a/b: not found | tr b c >&2; false"), "");
+    g.job_access = "all";
+    assert_string_equal(remedy_of("map: cat @D/none"), "");
+    rig_end(&g);
+}
+
+T_MAIN()
