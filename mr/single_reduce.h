@@ -10,13 +10,15 @@
 #include "mr/schema.h"
 #include "mr/spec/spec.h"
 
-#define REDUCE_INPUT_BYTES   MIB(64) /* for which `reduces: auto` makes one task */
-#define SINGLE_REDUCE_ADVICE "one task reduces all input (if the command treats each key by itself, write reduces: auto)"
+#define REDUCE_INPUT_BYTES MIB(64) /* for which `reduces: auto` makes one task */
+#define SINGLE_REDUCE_ADVICE                                                                       \
+    "one task reduces all input (if the command treats each key by itself, write reduces: auto)"
 
 /* Under the new rules. `sort: -u` can imply `partition: range`, which then says nothing about the command. */
 static inline bool spec_reduces_once(const struct spec *s)
 {
-    return spec_runs(&s->reduce) && !s->reduces && !s->auto_reduces && (!s->partition_text || (s->range && s->sort.unique));
+    return spec_runs(&s->reduce) && !s->reduces && !s->auto_reduces &&
+           (!s->partition_text || (s->range && s->sort.unique));
 }
 
 /* Of the present stage, if spec_reduces_once. */

@@ -280,15 +280,17 @@ static bool is_among(const char *word, const char *words)
 /* Also by a variable, such as ${GREP}. */
 static bool compares(const char *word)
 {
-    g_autofree char *name = g_strchomp(g_strdelimit(g_ascii_strdown(program_of(word), -1), "}", ' '));
+    g_autofree char *name =
+        g_strchomp(g_strdelimit(g_ascii_strdown(program_of(word), -1), "}", ' '));
     return g_str_has_suffix(name, "grep") || g_str_has_suffix(name, "diff") ||
            is_among(name, " cmp zcmp bzcmp xzcmp diff3 rg ag ack look ");
 }
 
 static unsigned answers_of(char *const *words)
 {
-    static const char wrappers[] = " timeout env nice ionice nohup stdbuf time command exec eval setsid taskset "
-                                   "chrt flock busybox git find xargs parallel sh dash bash ";
+    static const char wrappers[] =
+        " timeout env nice ionice nohup stdbuf time command exec eval setsid taskset "
+        "chrt flock busybox git find xargs parallel sh dash bash ";
     const char *name = program_of(words[0]);
     if (compares(name) || is_among(name, " test [ [[ expr read which pidof "))
         return ANSWERS_1;
@@ -312,7 +314,8 @@ static bool has_quiet_option(char *const *words)
 {
     for (; *words; words++) {
         const char *w = *words;
-        if (is_among(w, " --quiet --silent ") || (*w == '-' && w[1 + strspn(w + 1, "EFGPaiswvx")] == 'q'))
+        if (is_among(w, " --quiet --silent ") ||
+            (*w == '-' && w[1 + strspn(w + 1, "EFGPaiswvx")] == 'q'))
             return true;
     }
     return false;
@@ -321,8 +324,9 @@ static bool has_quiet_option(char *const *words)
 static void describe(struct parser *p, char *const *words, struct shell_command *c)
 {
     /* Those that can end or replace the shell, change its traps, or die in it of SIGPIPE. */
-    static const char builtins[] = " . source eval exec exit return command builtin trap time echo printf pwd set "
-                                   "export type kill ulimit umask times alias cd ";
+    static const char builtins[] =
+        " . source eval exec exit return command builtin trap time echo printf pwd set "
+        "export type kill ulimit umask times alias cd ";
     const struct function *f = g_hash_table_lookup(p->functions, words[0]);
     if (f) {
         const struct entry call = {.body = f->body, .body_end = f->body_end};
@@ -330,8 +334,10 @@ static void describe(struct parser *p, char *const *words, struct shell_command 
         c->answers = f->answers;
         return;
     }
-    const bool is_silent = g_strstr_len(p->text + c->begin, (gssize)(c->end - c->begin), "2>/dev/null");
-    c->answers = is_silent && strcmp(program_of(words[0]), "ls") == 0 ? ANSWERS_ANY : answers_of(words);
+    const bool is_silent =
+        g_strstr_len(p->text + c->begin, (gssize)(c->end - c->begin), "2>/dev/null");
+    c->answers =
+        is_silent && strcmp(program_of(words[0]), "ls") == 0 ? ANSWERS_ANY : answers_of(words);
     c->is_program = !is_among(words[0], builtins) && !strpbrk(words[0], "$`");
     c->only_prints = is_among(words[0], " echo printf ");
     c->is_quiet = c->answers && has_quiet_option(words);
@@ -576,7 +582,8 @@ static void finish_pipeline(void *pipeline)
 /* Is nothing but separators and comments left after it? */
 static bool ends_script(struct parser *p, const struct shell_pipeline *last)
 {
-    p->at = p->text + g_array_index(last->commands, struct shell_command, last->commands->len - 1).end;
+    p->at =
+        p->text + g_array_index(last->commands, struct shell_command, last->commands->len - 1).end;
     (void)take(p, ";");
     skip_newlines(p);
     return !*p->at;
@@ -587,7 +594,8 @@ GArray *shell_pipelines(const char *text)
     g_autofree char *copy = g_strdup(text);
     g_autoptr(GArray) entries = g_array_new(FALSE, FALSE, sizeof(struct entry));
     g_autoptr(GArray) pending = create_pending();
-    g_autoptr(GHashTable) functions = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+    g_autoptr(GHashTable) functions =
+        g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     struct parser p = {copy, copy, .entries = entries, .functions = functions, .pending = pending};
     guint complete = 0;
     for (skip_newlines(&p); !is_at_end_of_list(&p);) {

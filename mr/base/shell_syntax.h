@@ -16,15 +16,18 @@ enum shell_answers {
     ANSWERS_1 = 1 << 0,     /* grep, diff, test */
     ANSWERS_123 = 1 << 1,   /* those under xargs */
     ANSWERS_COUNT = 1 << 2, /* those under parallel, which counts them up to 101 */
-    ANSWERS_ANY = 1 << 3,   /* a loop, whose status is only that of its last round; ls that asks whether files exist */
+    ANSWERS_ANY =
+        1
+        << 3, /* a loop, whose status is only that of its last round; ls that asks whether files exist */
 };
 
 struct shell_command {
     size_t begin, end; /* in the text */
     unsigned answers;  /* enum shell_answers */
-    bool is_program;   /* certainly not a built-in, a function or a compound command; contains no pipeline */
-    bool only_prints;  /* echo or printf */
-    bool is_quiet;     /* grep -q: its status is all that it gives */
+    bool
+        is_program; /* certainly not a built-in, a function or a compound command; contains no pipeline */
+    bool only_prints; /* echo or printf */
+    bool is_quiet;    /* grep -q: its status is all that it gives */
 };
 
 /* Each applies also to what is nested in such a place, and to the functions that are called there. */

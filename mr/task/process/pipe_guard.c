@@ -16,7 +16,8 @@ struct guarded {
     const char *text;
     size_t n;
     bool is_last;
-    bool last_owns_1; /* ok-exit does not allow it the status 1, which is there for the pipeline's last command */
+    bool
+        last_owns_1; /* ok-exit does not allow it the status 1, which is there for the pipeline's last command */
 };
 
 enum mode {
@@ -49,21 +50,26 @@ struct rewriting {
 /* mr_begin NUMBER 'CASES' starts a wrapper. The cases may change the status that is recorded. A trap, unlike ||, leaves
  * set -e in force. Before it runs one, busybox undoes all redirections except those of exec. */
 #define BEGIN_FUNCTION                                                                             \
-    "mr_begin() { trap \"mr_s=\\$?; case \\$mr_s in $2 esac; command printf $1=%%s, \\\"\\$mr_s\\\" >&%d\" EXIT; }; "
+    "mr_begin() { trap \"mr_s=\\$?; case \\$mr_s in $2 esac; command printf $1=%%s, "              \
+    "\\\"\\$mr_s\\\" >&%d\" EXIT; }; "
 
 /* mr_judge LAST ENDS RECORDS is pipe_guard_judge for one pipeline. A wrapper that left no record was killed. */
 #define JUDGE_FUNCTION                                                                             \
     "mr_judge() { mr_s=137 mr_seen=, mr_left=$3; while [ -n \"$mr_left\" ]; do "                   \
-    "mr_r=${mr_left%%%%,*}; mr_left=${mr_left#*,}; case $mr_r in \"$1\"=*) mr_s=${mr_r#*=};; *=0) ;; "             \
-    "*) case $mr_seen in *,$((${mr_r%%=*} + 1))=*) ;; *) [ \"$2\" = 1 ] || return \"${mr_r#*=}\"; "                \
-    "command printf %%s, \"$mr_r\" >&%d; exit \"${mr_r#*=}\";; esac;; esac; mr_seen=$mr_seen$mr_r,; done; "        \
+    "mr_r=${mr_left%%%%,*}; mr_left=${mr_left#*,}; case $mr_r in \"$1\"=*) mr_s=${mr_r#*=};; "     \
+    "*=0) ;; "                                                                                     \
+    "*) case $mr_seen in *,$((${mr_r%%=*} + 1))=*) ;; *) [ \"$2\" = 1 ] || return "                \
+    "\"${mr_r#*=}\"; "                                                                             \
+    "command printf %%s, \"$mr_r\" >&%d; exit \"${mr_r#*=}\";; esac;; esac; "                      \
+    "mr_seen=$mr_seen$mr_r,; done; "                                                               \
     "return \"$mr_s\"; }; "
 
 static bool names_descriptor(const char *text, int fd)
 {
     for (const char *p = text; (p = strchr(p, '0' + fd)); p++) {
         const bool follows = p > text && strchr("&/", p[-1]) && !g_ascii_isalnum(p[1]);
-        const bool leads = (p[1] == '<' || p[1] == '>') && (p == text || strchr(" \t\n;&|(){", p[-1]));
+        const bool leads =
+            (p[1] == '<' || p[1] == '>') && (p == text || strchr(" \t\n;&|(){", p[-1]));
         if (follows || leads)
             return true;
     }
@@ -101,8 +107,8 @@ static enum mode mode_of(const struct rewriting *r, const struct shell_pipeline 
 }
 
 /* The cases of mr_begin for a command before a pipe; g_free. */
-static char *allowed_statuses(const struct rewriting *r, const struct shell_pipeline *p, unsigned answers,
-                              bool last_owns_1)
+static char *allowed_statuses(const struct rewriting *r, const struct shell_pipeline *p,
+                              unsigned answers, bool last_owns_1)
 {
     GString *s = g_string_new("0");
     for (int code = 1 + last_owns_1; code <= UINT8_MAX; code++)
@@ -130,13 +136,18 @@ static void insert(struct rewriting *r, size_t at, char *text)
 static void wrap_command(struct rewriting *r, const struct shell_pipeline *p, guint i)
 {
     const struct shell_command *c = command_at(p, i), *last = command_at(p, p->commands->len - 1);
-    const struct guarded guarded = {r->text + c->begin, c->end - c->begin, c == last, last->answers & ANSWERS_1};
-    g_autofree char *cases = c == last ? g_strdup("") : allowed_statuses(r, p, c->answers, guarded.last_owns_1);
+    const struct guarded guarded = {r->text + c->begin, c->end - c->begin, c == last,
+                                    last->answers & ANSWERS_1};
+    g_autofree char *cases =
+        c == last ? g_strdup("") : allowed_statuses(r, p, c->answers, guarded.last_owns_1);
     g_autofree char *subshell = g_strdup_printf("( exec %d>&-; " RESTORE_STATUS, r->records);
     /* The wrapper must outlive the command, so only a program can do without a subshell. */
     insert(r, c->begin,
-           g_strdup_printf(" { mr_begin %u '%s'; %s", r->g->commands->len, cases, c->is_program ? RESTORE_STATUS : subshell));
-    insert(r, c->end, c->is_program ? g_strdup_printf(" %d>&-; exit; }", r->records) : g_strdup(" ); exit; }"));
+           g_strdup_printf(" { mr_begin %u '%s'; %s", r->g->commands->len, cases,
+                           c->is_program ? RESTORE_STATUS : subshell));
+    insert(r, c->end,
+           c->is_program ? g_strdup_printf(" %d>&-; exit; }", r->records)
+                         : g_strdup(" ); exit; }"));
     g_array_append_val(r->g->commands, guarded);
 }
 
@@ -151,14 +162,16 @@ static void wrap_pipeline(struct rewriting *r, const struct shell_pipeline *p)
     const guint last = r->g->commands->len + n - first - 1;
     /* A function, because the text of a here-document may follow only after the substitution has ended. */
     insert(r, command_at(p, 0)->begin,
-           collects ? g_strdup_printf(" { mr_s=$?; mr_pipeline() { exec %d>&1 >&%d %d>&-; %s" RESTORE_STATUS, r->records,
-                                      r->out, r->out, is_tested ? "set +e; " : "")
-                    : g_strdup_printf(" { mr_s=$?; exec %d>&%d; " RESTORE_STATUS, r->records, r->g->fd));
+           collects
+               ? g_strdup_printf(
+                     " { mr_s=$?; mr_pipeline() { exec %d>&1 >&%d %d>&-; %s" RESTORE_STATUS,
+                     r->records, r->out, r->out, is_tested ? "set +e; " : "")
+               : g_strdup_printf(" { mr_s=$?; exec %d>&%d; " RESTORE_STATUS, r->records, r->g->fd));
     for (guint i = first; i < n; i++)
         wrap_command(r, p, i);
     insert(r, command_at(p, n - 1)->end,
-           collects ? g_strdup_printf("; }; { mr_judge %u %d \"$(mr_pipeline \"$@\")\"; } %d>&1; }", last,
-                                      mode != MODE_STATUS, r->out)
+           collects ? g_strdup_printf("; }; { mr_judge %u %d \"$(mr_pipeline \"$@\")\"; } %d>&1; }",
+                                      last, mode != MODE_STATUS, r->out)
                     : g_strdup("; }"));
     r->collects |= collects;
 }
@@ -224,7 +237,8 @@ int pipe_guard_judge(const struct pipe_guard *g, const char *records, int status
         if (*end != '=' || number >= g->commands->len)
             continue;
         const int code = (uint8_t)g_ascii_strtoull(end + 1, NULL, 10);
-        if (code && !ended[number + 1] && !g_array_index(g->commands, struct guarded, number).is_last) {
+        if (code && !ended[number + 1] &&
+            !g_array_index(g->commands, struct guarded, number).is_last) {
             status = W_EXITCODE(code, 0) | (int)(number + 1) << NUMBER_SHIFT;
             break;
         }
@@ -236,7 +250,8 @@ int pipe_guard_judge(const struct pipe_guard *g, const char *records, int status
 
 bool pipe_guard_succeeded(const struct spec *spec, int status)
 {
-    return !(status >> NUMBER_SHIFT) && WIFEXITED(status) && spec_exit_ok(spec, WEXITSTATUS(status));
+    return !(status >> NUMBER_SHIFT) && WIFEXITED(status) &&
+           spec_exit_ok(spec, WEXITSTATUS(status));
 }
 
 char *pipe_guard_explain(const struct spec *spec, const char *text, int status)

@@ -65,17 +65,21 @@ TEST(ok_exit_and_pipefail_no_allow_a_failure_before_a_pipe)
     assert_string_equal(finish("ok-exit: 0 3\nmap: " HALF, "done"), "1\n");
     assert_string_equal(finish("pipefail: no\nmap: " HALF, "done"), "1\n");
     T_CONTAINS(finish("pipefail: no\nmap: no-such | cat\n", "failed"), "command not found");
-    T_CONTAINS(finish("ok-exit: 0 1\nmap: false | grep 1\n", "failed"), "exit status 1 of \"false\"");
+    T_CONTAINS(finish("ok-exit: 0 1\nmap: false | grep 1\n", "failed"),
+               "exit status 1 of \"false\"");
     rig_end(&g);
 }
 
 TEST(skip_bad_finds_what_fails_before_a_pipe)
 {
     begin();
-    assert_string_equal(finish("skip-bad: 1\nmap: awk '$1 == 0 { exit 2 } 1' | sort -r\n", "done"), "2\n1\n");
+    assert_string_equal(finish("skip-bad: 1\nmap: awk '$1 == 0 { exit 2 } 1' | sort -r\n", "done"),
+                        "2\n1\n");
     T_CONTAINS(rig_read(&g, "/jobs/x/skipped"), "exit status 2\t0\n");
-    assert_string_equal(finish("skip-bad: 1\neach: line\nmap: awk \"BEGIN { print $1; exit !$1 }\" | cat\n", "done"),
-                        "1\n2\n");
+    assert_string_equal(
+        finish("skip-bad: 1\neach: line\nmap: awk \"BEGIN { print $1; exit !$1 }\" | cat\n",
+               "done"),
+        "1\n2\n");
     rig_end(&g);
 }
 
@@ -97,7 +101,8 @@ TEST(a_reduce_command_runs_once_unless_the_spec_says_otherwise)
     assert_int_equal(reduces_of("reduce: uniq -c\npartition: hash\n", false), 4);
     assert_int_equal(reduces_of("reduce: wc -l\n", true), 4);
     begin();
-    assert_string_equal(finish("feed: files\nmap: cat in/*\nreduce: cat in/* | wc -l\n", "done"), "3\n");
+    assert_string_equal(finish("feed: files\nmap: cat in/*\nreduce: cat in/* | wc -l\n", "done"),
+                        "3\n");
     rig_end(&g);
 }
 
@@ -106,7 +111,8 @@ static bool advises_auto(const char *keys, uint64_t input, const char *reason)
     struct spec *s CLEANUP(spec_destroy) = parse(keys);
     const struct job_record j = {.state = JOB_RUNNING, .reduces = 1, .input_bytes = input};
     struct task_record t = {.kind = TASK_REDUCE, .failures = 1, .n_attempts = 1};
-    t.attempts[0] = (struct attempt_record){.state = ATTEMPT_FAILED, .text = bytes_str(reason ? reason : "")};
+    t.attempts[0] =
+        (struct attempt_record){.state = ATTEMPT_FAILED, .text = bytes_str(reason ? reason : "")};
     g_autoptr(GString) text = g_string_new(NULL);
     if (reason)
         task_error_text(text, bytes_str("x"), s, &j, &t);
@@ -121,7 +127,8 @@ TEST(reduces_auto_is_suggested_only_where_it_would_help)
     assert_false(advises_auto("reduce: uniq -c\n", MIB(64), NULL));
     assert_false(advises_auto("reduce: uniq -c\nreduces: 1\n", MIB(65), NULL));
     assert_false(advises_auto("reduce: @count\n", MIB(65), NULL));
-    assert_true(advises_auto("reduce: sort\n", MIB(65), "exit status 2\nsort: No space left on device\n"));
+    assert_true(
+        advises_auto("reduce: sort\n", MIB(65), "exit status 2\nsort: No space left on device\n"));
     assert_true(advises_auto("reduce: ./r.py\n", MIB(65), "exit status 1\nMemoryError\n"));
     assert_false(advises_auto("reduce: ./r.py\n", MIB(65), "exit status 1\nKeyError\n"));
 }

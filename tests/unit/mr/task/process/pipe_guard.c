@@ -37,8 +37,10 @@ static struct outcome run(const char *shell, const char *keys, const char *text,
     if (pid == 0) {
         signal(SIGPIPE, SIG_DFL);
         const int kept = fcntl(records[1], F_DUPFD_CLOEXEC, 10);
-        if (chdir(dir) == 0 && dup2(out[1], 1) == 1 && dup2(open("in", O_RDONLY | O_CLOEXEC), 0) == 0 &&
-            dup2(open("errors", O_WRONLY | O_CREAT | O_CLOEXEC, 0600), 2) == 2 && (!g.script || dup2(kept, g.fd) >= 0))
+        if (chdir(dir) == 0 && dup2(out[1], 1) == 1 &&
+            dup2(open("in", O_RDONLY | O_CLOEXEC), 0) == 0 &&
+            dup2(open("errors", O_WRONLY | O_CREAT | O_CLOEXEC, 0600), 2) == 2 &&
+            (!g.script || dup2(kept, g.fd) >= 0))
             execle(shell, "sh", "-c", g.script ? g.script : text, "sh", "x y", "z", NULL,
                    (const char *[]){"PATH=/usr/bin:/bin:.", NULL});
         _exit(99);
@@ -68,31 +70,35 @@ static int set_up(void **state UNUSED)
     dir = t_tmpdir();
     g_autofree char *text = g_strdup_printf("cd '%s' && { %s; }", dir, PROGRAMS);
     int status;
-    return g_spawn_sync(NULL, (char *[]){"/bin/sh", "-c", text, NULL}, NULL, 0, NULL, NULL, NULL, NULL, &status, NULL)
+    return g_spawn_sync(NULL, (char *[]){"/bin/sh", "-c", text, NULL}, NULL, 0, NULL, NULL, NULL,
+                        NULL, &status, NULL)
                ? status
                : -1;
 }
 
-#define FOR_EACH_SHELL()                                                                      \
+#define FOR_EACH_SHELL()                                                                           \
     for (const char *const *shell = shells; shell < shells + ARRAY_LEN(shells); shell++)           \
         if (access(*shell, X_OK) == 0)
 
 static void expect(const char *keys, const char *text, int code, const char *out, const char *why)
 {
-    FOR_EACH_SHELL() {
+    FOR_EACH_SHELL()
+    {
         const struct outcome o = run(*shell, keys, text, true);
-        if ((code != ANY_CODE && o.code != code) || (out && strcmp(o.out, out) != 0) || !strstr(o.why, why) || (*why && o.succeeded))
+        if ((code != ANY_CODE && o.code != code) || (out && strcmp(o.out, out) != 0) ||
+            !strstr(o.why, why) || (*why && o.succeeded))
             fail_msg("%s: %s\ngave %d%s and \"%s\"", *shell, text, o.code, o.why, o.out);
     }
 }
 
 static void expect_as_plain(const char *text)
 {
-    FOR_EACH_SHELL() {
+    FOR_EACH_SHELL()
+    {
         const struct outcome want = run(*shell, "", text, false), got = run(*shell, "", text, true);
         if (got.code != want.code || strcmp(got.out, want.out) != 0 || *got.why)
-            fail_msg("%s: %s\ngave %d%s and \"%s\", not %d and \"%s\"", *shell, text, got.code, got.why, got.out,
-                     want.code, want.out);
+            fail_msg("%s: %s\ngave %d%s and \"%s\", not %d and \"%s\"", *shell, text, got.code,
+                     got.why, got.out, want.code, want.out);
     }
 }
 
@@ -265,7 +271,8 @@ TEST_WITH(nothing_runs_after_a_failed_pipeline_and_its_reader_gets_no_other_byte
 
 TEST_WITH(ok_exit_allows_a_status_unless_it_is_there_for_a_final_grep, set_up, NULL)
 {
-    expect("ok-exit: 0 1\n", "bad | cat", 3, "part", " of \"bad\" (if that is no failure, write ok-exit: 0 1 3)");
+    expect("ok-exit: 0 1\n", "bad | cat", 3, "part",
+           " of \"bad\" (if that is no failure, write ok-exit: 0 1 3)");
     expect("ok-exit: 0 3\n", "bad | cat", 0, "part", "");
     expect("ok-exit: 0 1\n", "false | cat", 0, "", "");
     expect("ok-exit: 0 1\n", "gzip -dc cut | grep none", 1, "", "{ COMMAND || true; }");
@@ -274,10 +281,25 @@ TEST_WITH(ok_exit_allows_a_status_unless_it_is_there_for_a_final_grep, set_up, N
 TEST_WITH(syntax_that_is_wrong_or_not_portable_is_left_to_the_shell, set_up, NULL)
 {
     static const char *const texts[] = {
-        "cat | ",         "| cat",         "cat | 'a",          "cat | cat \\", "cat | cat )",  "cat | $(cat",
-        "cat | `cat",     "cat |& cat",    "a=(1 2); cat | wc", "echo $'\\'' | wc -l | cat",    "cat | { cat",
-        "cat <<E | cat",  "case | in",     "cat <(echo a | cat) | cat",         "cat <<<a | cat", "((1 | 2)) 2>&-",
-        "function f { cat | cat; }; f",    "[[ a =~ (a|b) ]] && echo a",        "echo $((1 |",
+        "cat | ",
+        "| cat",
+        "cat | 'a",
+        "cat | cat \\",
+        "cat | cat )",
+        "cat | $(cat",
+        "cat | `cat",
+        "cat |& cat",
+        "a=(1 2); cat | wc",
+        "echo $'\\'' | wc -l | cat",
+        "cat | { cat",
+        "cat <<E | cat",
+        "case | in",
+        "cat <(echo a | cat) | cat",
+        "cat <<<a | cat",
+        "((1 | 2)) 2>&-",
+        "function f { cat | cat; }; f",
+        "[[ a =~ (a|b) ]] && echo a",
+        "echo $((1 |",
     };
     for (size_t i = 0; i < ARRAY_LEN(texts); i++)
         expect_as_plain(texts[i]);
@@ -293,18 +315,20 @@ static bool is_valid(const char *shell, const char *script)
 TEST_WITH(the_guard_keeps_any_valid_script_valid, set_up, NULL)
 {
     struct spec *spec CLEANUP(spec_destroy) = NULL;
-    T_OK(spec_parse("spec", "input: /in\nmap: cat\n", strlen("input: /in\nmap: cat\n"), &spec, NULL));
+    T_OK(spec_parse("spec", "input: /in\nmap: cat\n", strlen("input: /in\nmap: cat\n"), &spec,
+                    NULL));
     g_autoptr(GRand) rand = g_rand_new_with_seed((guint32)t_seed());
     for (unsigned round = 0; round < 1500; round++) {
         const char *a = places[g_rand_int_range(rand, 0, ARRAY_LEN(places))];
         const char *b = places[g_rand_int_range(rand, 0, ARRAY_LEN(places))];
-        g_autofree char *text = g_strdup_printf("%.*s%s", g_rand_int_range(rand, 0, (gint32)strlen(a) + 1), a,
-                                                b + g_rand_int_range(rand, 0, (gint32)strlen(b)));
+        g_autofree char *text =
+            g_strdup_printf("%.*s%s", g_rand_int_range(rand, 0, (gint32)strlen(a) + 1), a,
+                            b + g_rand_int_range(rand, 0, (gint32)strlen(b)));
         struct pipe_guard g;
         pipe_guard_init(&g, spec, text);
         FOR_EACH_SHELL()
-            if (g.script && !is_valid(*shell, g.script) && is_valid(*shell, text))
-                fail_msg("%s: %s", *shell, text);
+        if (g.script && !is_valid(*shell, g.script) && is_valid(*shell, text))
+            fail_msg("%s: %s", *shell, text);
         pipe_guard_finish(&g);
     }
 }
