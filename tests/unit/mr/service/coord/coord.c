@@ -14,10 +14,11 @@
 /* --- jobs that wait --------------------------------------------------------------------------- */
 
 /* A directory in which the commands of a job may write, whoever they run as. */
-static const char *common_dir(void)
+static const char *common_dir(struct rig *g)
 {
     const char *dir = t_tmpdir();
     T_OK(chmod(dir, 0777));
+    rig_allow(g, dir);
     return dir;
 }
 
@@ -40,7 +41,6 @@ static void submit_waiting(struct rig *g, const char *name, const char *dir, con
                                  "map: %s exec 9>>%s/started; flock -s 9; echo $$ >&9; "
                                  "while [ ! -e %s/go ]; do sleep 0.02; done; cat\n",
                                  first, dir, dir);
-    rig_allow(g, dir);
     if (!rig_exists(g, "/in"))
         rig_put(g, "/in", "one\n");
     T_OK(rig_submit(g, name, spec));
@@ -156,8 +156,8 @@ TEST(a_job_whose_record_cannot_be_read_stops_no_other_and_is_not_stopped)
     struct rig g;
     struct records r = {0};
     struct bytes key, was;
-    const char *dir = common_dir();
     rig_begin(&g, 1);
+    const char *dir = common_dir(&g);
     submit_waiting(&g, "odd", dir, "");
     read_job(&r, &g, "odd");
     key = key_job(&r.arena, r.st.shards, bytes_str("odd"));
@@ -219,8 +219,8 @@ TEST(a_job_in_a_group_without_a_quorum_holds_up_no_other)
 {
     struct rig g;
     struct records r = {0};
-    const char *dir = common_dir();
     rig_begin(&g, 1);
+    const char *dir = common_dir(&g);
     submit_waiting(&g, "cut-off", dir, "");
     struct client *c = g.node[1]->door->client;
     read_job(&r, &g, "cut-off");
@@ -280,8 +280,8 @@ TEST(nobody_is_lost_because_nobody_could_be_heard)
 {
     struct rig g;
     struct bytes registry = bytes_of("\0\0J", 3);
-    const char *dir = common_dir();
     rig_begin(&g, 2);
+    const char *dir = common_dir(&g);
     T_EVENTUALLY(is_registered(&g, 1) && is_registered(&g, 2));
     submit_waiting(&g, "long", dir, "");
     unsigned node = lead_elsewhere(&g, "long");
@@ -340,9 +340,8 @@ static uint32_t running_on(struct rig *g, unsigned node)
 TEST(an_attempt_that_hears_late_of_its_win_leaves_its_output_to_be_published)
 {
     struct rig g;
-    const char *dir = common_dir();
     rig_begin(&g, 1);
-    rig_allow(&g, dir);
+    const char *dir = common_dir(&g);
     rig_put(&g, "/in", "one\n");
     char *spec =
         g_strdup_printf("input: /in\nmap: while [ ! -e %s/go ]; do sleep 0.02; done; cat\n", dir);
@@ -406,8 +405,8 @@ static void submit_two(struct rig *g, const char *name, const char *dir)
 TEST(where_all_slots_are_taken_another_job_runs_one_task_whatever_it_is_called)
 {
     struct rig g;
-    const char *dir = common_dir();
     rig_begin(&g, 1);
+    const char *dir = common_dir(&g);
     rig_mkdir(&g, "/in");
     rig_put(&g, "/in/1", "one\n");
     rig_put(&g, "/in/2", "two\n");
@@ -426,8 +425,8 @@ TEST(where_all_slots_are_taken_another_job_runs_one_task_whatever_it_is_called)
 TEST(a_short_job_waits_for_no_task_of_a_long_one)
 {
     struct rig g;
-    const char *dir = common_dir();
     rig_begin(&g, 1);
+    const char *dir = common_dir(&g);
     rig_put(&g, "/in", "one\n");
     rig_mkdir(&g, "/many");
     for (char name[] = "/many/a"; name[6] <= 'z'; name[6]++)
@@ -492,8 +491,8 @@ TEST(a_command_that_one_node_lacks_is_not_given_up_when_the_coordinator_changes)
 {
     struct rig g;
     struct records r = {0};
-    const char *dir = common_dir();
     rig_begin(&g, 2);
+    const char *dir = common_dir(&g);
     T_EVENTUALLY(is_registered(&g, 1) && is_registered(&g, 2));
     submit_waiting(&g, "lacking", dir, "[ $MR_ATTEMPT -gt 1 ] || exit 127;");
     read_job(&r, &g, "lacking");
@@ -521,8 +520,8 @@ int unlinkat(int at, const char *name, int flags)
 TEST(a_worker_that_removes_large_files_is_alive)
 {
     struct rig g;
-    const char *dir = common_dir();
     rig_begin(&g, 1);
+    const char *dir = common_dir(&g);
     submit_waiting(&g, "long", dir, "");
     slow_disk = true;
     T_OK(rig_submit(&g, "short", "input: /in\nmap: cat\nreduce: @count\n"));
@@ -546,8 +545,8 @@ static void be_slow(void *done)
 TEST(a_slow_step_of_one_job_loses_no_work_of_another)
 {
     struct rig g;
-    const char *dir = common_dir();
     rig_begin(&g, 2);
+    const char *dir = common_dir(&g);
     submit_waiting(&g, "second", dir, "");
     _Atomic bool was_slow = false;
     fake_before_write_by(g.node[1]->door->client, g.node[1]->coord->thread, be_slow, &was_slow);
@@ -564,8 +563,8 @@ TEST(a_new_coordinator_ends_what_its_predecessor_could_not)
 {
     struct rig g;
     struct records r = {0};
-    const char *dir = common_dir();
     rig_begin(&g, 2);
+    const char *dir = common_dir(&g);
     submit_waiting(&g, "killed", dir, "");
     /* It took the job off its list and died before it told the workers. */
     rig_lead(&g, 0);
@@ -584,8 +583,8 @@ TEST(a_deposed_coordinator_takes_over_again_while_its_node_leads)
     struct rig g;
     struct records r = {0};
     uint8_t number[8];
-    const char *dir = common_dir();
     rig_begin(&g, 1);
+    const char *dir = common_dir(&g);
     submit_waiting(&g, "orphan", dir, "");
     /* One that only thought it led was here, and is gone. */
     read_job(&r, &g, "orphan");
@@ -645,8 +644,8 @@ TEST(an_attempt_without_a_session_is_reported_lost)
 TEST(a_worker_that_was_away_when_all_fell_asleep_sleeps_too)
 {
     struct rig g;
-    const char *dir = common_dir();
     rig_begin(&g, 2);
+    const char *dir = common_dir(&g);
     T_EVENTUALLY(is_registered(&g, 1) && is_registered(&g, 2));
     submit_waiting(&g, "last", dir, "");
     T_EVENTUALLY(beats(&g, 2) > 2);
