@@ -7,12 +7,10 @@
 
 #define COUNTERS_BYTES KIB(16)
 
-static char *read_counters(int fd)
+static void read_counters(int fd, char text[COUNTERS_BYTES])
 {
-    char *text = g_malloc0(COUNTERS_BYTES + 1);
-    if (fd >= 0)
-        (void)!fd_read_all_at(fd, text, COUNTERS_BYTES, 0);
-    return text;
+    const int64_t n = fd < 0 ? 0 : fd_read_all_at(fd, text, COUNTERS_BYTES - 1, 0);
+    text[MAX(n, 0)] = '\0';
 }
 
 /* For each protocol, /proc/net/snmp has a line of names and a line of values. */
@@ -36,7 +34,9 @@ static bool has_counted6(const char *snmp6, const char *name)
 
 bool net_counters_show_attempt(int snmp, int snmp6)
 {
-    g_autofree char *v4 = read_counters(snmp), *v6 = read_counters(snmp6);
+    char v4[COUNTERS_BYTES], v6[COUNTERS_BYTES];
+    read_counters(snmp, v4);
+    read_counters(snmp6, v6);
     /* A job that starts a server may well connect before that listens. */
     const bool was_refused =
         has_counted(v4, "Tcp:", "AttemptFails") && !has_counted(v4, "Tcp:", "PassiveOpens");

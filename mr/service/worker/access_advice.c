@@ -95,6 +95,20 @@ static void name_path(struct advice *d, const struct wanted_path *w)
     d->has_path = true;
 }
 
+static void add_paths(struct attempt *a, const GArray *all, bool reported, const char *errors,
+                      struct advice *d)
+{
+    for (guint i = 0; i < all->len && d->added.n_paths < PATHS_MAX; i++) {
+        const struct wanted_path *w = &g_array_index(all, struct wanted_path, i);
+        if (w->is_reported != reported || !is_withheld(a, w, errors))
+            continue;
+        g_autofree char *scope = wanted_path_scope(w);
+        const bool is_added = scope && job_access_add(&d->added, scope, w->is_written);
+        if (!d->has_path && (is_added || reported))
+            name_path(d, w);
+    }
+}
+
 static void advise_paths(struct attempt *a, const char *errors, struct advice *d)
 {
     const char *command = a->kind == TASK_MAP ? a->spec->map.text : a->spec->reduce.text;
@@ -103,16 +117,8 @@ static void advise_paths(struct attempt *a, const char *errors, struct advice *d
                                                    .missing = a->missing,
                                                    .env = a->spec->env,
                                                    .errors = errors});
-    /* First those of which the command has complained. */
-    for (guint i = 0; i < 2 * all->len && d->added.n_paths < PATHS_MAX; i++) {
-        const struct wanted_path *w = &g_array_index(all, struct wanted_path, i % all->len);
-        if (w->is_reported != (i < all->len) || !is_withheld(a, w, errors))
-            continue;
-        g_autofree char *scope = wanted_path_scope(w);
-        const bool is_added = scope && job_access_add(&d->added, scope, w->is_written);
-        if (!d->has_path && (is_added || w->is_reported))
-            name_path(d, w);
-    }
+    add_paths(a, all, true, errors, d); /* The first one is named. */
+    add_paths(a, all, false, errors, d);
     if (!d->has_path && (strstr(errors, SAYS_NO_LIBRARY) || strstr(a->msg.text, SAYS_NO_LIBRARY)))
         g_string_assign(
             d->facts, "commands see only the system's libraries: list others in \"files\", or have "
