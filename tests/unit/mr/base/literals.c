@@ -187,6 +187,54 @@ TEST(grep_matches_by_characters)
     greps(true, "grün", "GRÜN\ngrun\n", "GRÜN\n");
 }
 
+static char *random_join(GRand *r, const char *const *of, size_t n, int most)
+{
+    GString *s = g_string_new(NULL);
+    for (int i = g_rand_int_range(r, 0, most); i > 0; i--)
+        g_string_append(s, of[g_rand_int_range(r, 0, (gint32)n)]);
+    return g_string_free(s, FALSE);
+}
+
+TEST(the_shortcuts_of_a_matcher_give_what_the_locale_gives)
+{
+    static const char *const atoms[] = {
+        "a",           "s",     "ä",    "Я",     "σ",     "中",          "ſ",
+        ".",           ".*",    "ä?",   "я+",    "a*",    "|",           "^",
+        "$",           "(ä|a)", "[^a]", "[^a]*", "[^ä]",  "[äя]",        "\\.",
+        "\\w",         "\\W",   "\\s",  "\\S",   "\\b",   "\\<",         "\\>",
+        "(.)",         "\\1",   "[]-]", "[а-я]", "[a-ä]", "[[:alpha:]]", "[^[:lower:]]",
+        "[[:digit:]ä]"};
+    static const char *const letters[] = {"a", "A", "s", "ſ", "ä", "Ä", "я",  "Я",  "б",
+                                          "ς", "Σ", " ", ".", "1", "—", "中", "😀", "\u2003"};
+    GRand *r = g_rand_new_with_seed(1);
+    for (unsigned i = 0; i < 3000; i++) {
+        g_autofree char *re = random_join(r, atoms, ARRAY_LEN(atoms), 5);
+        g_autofree char *expanded = pattern_expand_ranges(re);
+        struct errmsg msg = {0};
+        struct matcher m;
+        regex_t slow;
+        if (strstr(re, "\\1") && !strstr(re, "(.)\\1"))
+            continue;
+        const bool compiles = matcher_init(&m, re, i % 2, false, &msg) == 0;
+        const locale_t before = uselocale(pattern_utf8_locale());
+        assert_int_equal(regcomp(&slow, expanded, m.flags) == 0, compiles);
+        uselocale(before);
+        for (unsigned k = 0; k < 30 && compiles; k++) {
+            g_autofree char *line = random_join(r, letters, ARRAY_LEN(letters), 5);
+            const int got = matcher_matches(&m, (uint8_t *)line, strlen(line), &msg);
+            uselocale(pattern_utf8_locale());
+            const bool want = regexec(&slow, line, 1, &(regmatch_t){0}, 0) == 0;
+            uselocale(before);
+            if (got != want)
+                fail_msg("%s'%s' gives %d for '%s'", i % 2 ? "-i " : "", re, got, line);
+        }
+        if (compiles)
+            regfree(&slow);
+        matcher_finish(&m);
+    }
+    g_rand_free(r);
+}
+
 TEST(a_range_has_the_characters_between_its_ends)
 {
     greps(false, "^[а-я]+$", "да\nДа\nno\n", "да\n");
