@@ -17,8 +17,7 @@ struct group {
     bool had_empty; /* an alternative before it can be empty */
 };
 
-/* The last byte of the bracket expression that begins at p. */
-static const char *skip_bracket(const char *p)
+const char *pattern_bracket_end(const char *p)
 {
     p += p[1] == '^' ? 2 : 1;
     p += *p == ']';
@@ -88,7 +87,7 @@ enum pattern_cost pattern_cost(const char *re)
                 last = 1;
             } else {
                 last_empty = is_place(p);
-                p = *p == '[' ? skip_bracket(p) : p + (*p == '\\' && p[1]);
+                p = *p == '[' ? pattern_bracket_end(p) : p + (*p == '\\' && p[1]);
                 last = 1;
             }
         }
@@ -148,7 +147,7 @@ char *pattern_expand_ranges(const char *re)
 {
     GString *to = g_string_new(NULL);
     for (const char *p = re; *p; p++) {
-        const char *end = *p == '[' ? skip_bracket(p) : p;
+        const char *end = *p == '[' ? pattern_bracket_end(p) : p;
         if (end > p && *end == ']') {
             expand_bracket(p, end, to);
             p = end;
@@ -172,7 +171,7 @@ char *pattern_check_syntax(const char *re, bool strict)
 {
     for (const char *p = re; *p; p++) {
         if (*p == '[') {
-            for (const char *end = skip_bracket(p); p < end; p++)
+            for (const char *end = pattern_bracket_end(p); p < end; p++)
                 if (strict && *p == '\\' && strchr("dDsSwWnt", p[1]))
                     return lost_escape(p[1]);
         } else if (*p == '\\' && p[1]) {

@@ -18,6 +18,9 @@ enum pattern_cost pattern_cost(const char *re);
 /* Is it PATTERN_QUICK, whether `*` repeats a byte or a character? */
 bool pattern_is_quick(const char *re);
 
+/* The last byte of the bracket expression that begins at p. */
+const char *pattern_bracket_end(const char *p);
+
 /* For uselocale(3), to compile and match by characters. 0: this machine lacks it. */
 locale_t pattern_utf8_locale(void);
 #define PATTERN_LOCALE    "C.UTF-8"

@@ -2,14 +2,19 @@
 /* utf8.h - characters in text that may have any bytes. Nothing here depends on a locale. Pure. */
 #pragma once
 
+#include <endian.h>
 #include <glib.h>
 #include "cluster/base/bytes.h"
 
 /* The length of the character of several bytes at p, which is before `end`. 0: the bytes are none. */
 static inline unsigned utf8_decode(const uint8_t *p, const uint8_t *end, gunichar *ret)
 {
-    const unsigned n = *p < 0xe0 ? 2 : *p < 0xf0 ? 3 : 4;
-    if (*p < 0xc2 || *p > 0xf4 || (size_t)(end - p) < n)
+    if (*p >= 0xc2 && *p < 0xe0 && end - p >= 2 && (p[1] & 0xc0) == 0x80) {
+        *ret = (*p & 0x1fu) << 6 | (p[1] & 0x3fu);
+        return 2;
+    }
+    const unsigned n = *p < 0xf0 ? 3 : 4;
+    if (*p < 0xe0 || *p > 0xf4 || (size_t)(end - p) < n)
         return 0;
     gunichar c = *p & (0x7fu >> n);
     for (unsigned i = 1; i < n; i++) {
@@ -46,8 +51,9 @@ static inline const uint8_t *utf8_skip_ascii(const uint8_t *p, const uint8_t *en
 {
     for (uint64_t word; end - p >= 8; p += 8) {
         memcpy(&word, p, 8);
-        if (word & UINT64_C(0x8080808080808080))
-            break;
+        const uint64_t tops = le64toh(word) & UINT64_C(0x8080808080808080);
+        if (tops)
+            return p + __builtin_ctzll(tops) / 8;
     }
     while (p < end && *p < 0x80)
         p++;

@@ -75,19 +75,27 @@ int matcher_init(struct matcher *m, const char *pattern, bool fold, bool plain, 
                           .flags = REG_EXTENDED | (fold ? REG_ICASE : 0),
                           .is_ascii = g_str_is_ascii(pattern),
                           .before_return = !plain && strchr(pattern, '$')};
-    m->names_only_ascii = m->is_ascii && !strpbrk(pattern, ".[\\");
-    m->by_characters =
-        !plain && g_utf8_validate(pattern, -1, NULL) && (fold || !m->names_only_ascii);
     limit_growth(PATTERN_BYTES);
-    const int rc = compile(m, pattern, pattern_cost(pattern) == PATTERN_QUICK, &m->bytes, msg);
+    int rc = compile(m, pattern, pattern_cost(pattern) == PATTERN_QUICK, &m->bytes, msg);
     m->has_bytes = rc == 0;
-    return rc == 0 && m->by_characters && !m->is_ascii ? compile_characters(m, msg) : rc;
+    if (rc < 0 || plain || !g_utf8_validate(pattern, -1, NULL))
+        return rc;
+    narrow_init(&m->narrow, pattern, fold);
+    m->by_characters = fold || !m->narrow.same_by_bytes;
+    const char *narrowed = m->narrow.pattern;
+    if (m->by_characters && narrowed && pattern_cost(narrowed) == PATTERN_QUICK)
+        m->has_narrowed = regcomp(&m->narrowed, narrowed, m->flags) == 0;
+    /* This reports a bad range at once. */
+    return m->by_characters && !m->has_narrowed && !m->is_ascii ? compile_characters(m, msg) : 0;
 }
 
 void matcher_finish(struct matcher *m)
 {
     if (m->has_bytes)
         regfree(&m->bytes);
+    if (m->has_narrowed)
+        regfree(&m->narrowed);
+    narrow_finish(&m->narrow);
     if (m->has_characters)
         regfree(&m->characters);
     *m = (struct matcher){0};
@@ -118,26 +126,31 @@ static inline int search(const struct matcher *m, const regex_t *re, uint8_t *p,
     return rc == 0;
 }
 
-/* Dotless i and long s have capitals in ASCII. */
-static bool folds_to_ascii(const uint8_t *p, size_t n)
+/* Dotless i and long s, which begin with these bytes, have capitals in ASCII. */
+static bool may_fold_to_ascii(const uint8_t *p, size_t n)
 {
-    return memmem(p, n, "\xc4\xb1", 2) || memmem(p, n, "\xc5\xbf", 2);
+    return memchr(p, 0xc4, n) || memchr(p, 0xc5, n);
 }
 
-/* Bytes are several times faster, so they are used wherever they give the same result. */
-static bool needs_characters(const struct matcher *m, const uint8_t *p, size_t n)
-{
-    if (utf8_is_ascii(p, n))
-        return !m->is_ascii;
-    return (!m->names_only_ascii || folds_to_ascii(p, n)) && utf8_skip_valid(p, p + n) == p + n;
-}
-
+/* Uses the fastest way that gives the right result: the bytes, the narrowed line, or the locale. */
 int matcher_matches(struct matcher *m, uint8_t *line, size_t n, struct errmsg *msg)
 {
-    if (!m->by_characters || !needs_characters(m, line, n))
+    if (!m->by_characters)
         return search(m, &m->bytes, line, n, msg);
-    int rc = m->has_characters ? 0 : compile_characters(m, msg);
-    if (rc < 0)
+    const bool ascii = utf8_is_ascii(line, n);
+    if (m->is_ascii && (ascii || (m->narrow.same_by_bytes && !may_fold_to_ascii(line, n))))
+        return search(m, &m->bytes, line, n, msg);
+    if (!ascii && !(m->has_narrowed ? narrow_line(&m->narrow, bytes_of(line, n))
+                                    : utf8_skip_valid(line, line + n) == line + n))
+        return search(m, &m->bytes, line, n, msg);
+    int rc;
+    if (m->has_narrowed) {
+        const GByteArray *narrowed = m->narrow.line;
+        rc = search(m, &m->narrowed, ascii ? line : narrowed->data, ascii ? n : narrowed->len, msg);
+        if (rc <= 0 || m->narrow.exact)
+            return rc;
+    }
+    if (!m->has_characters && (rc = compile_characters(m, msg)) < 0)
         return rc;
     const locale_t before = uselocale(pattern_utf8_locale());
     rc = search(m, &m->characters, line, n, msg);

@@ -10,17 +10,19 @@
 #include <regex.h>
 #include "cluster/base/bytes.h"
 #include "cluster/base/err.h"
+#include "mr/task/builtin/narrow.h"
 
 /* {0} has no pattern. */
 struct matcher {
     const char *pattern; /* borrowed */
     int flags;
-    bool is_ascii;         /* the pattern is */
-    bool names_only_ascii; /* and it has no wildcard, class or word boundary */
-    bool by_characters;    /* in lines of UTF-8 */
-    bool before_return;    /* it is tried without a CR, too */
-    bool has_bytes, has_characters;
-    regex_t bytes, characters; /* An ASCII pattern gets the second only when a line needs it. */
+    bool is_ascii;      /* the pattern is */
+    bool by_characters; /* in lines of UTF-8 */
+    bool before_return; /* it is tried without a CR, too */
+    struct narrow narrow;
+    bool has_bytes, has_narrowed, has_characters;
+    /* The last is slow and needs the locale, so it is compiled only when a line needs it. */
+    regex_t bytes, narrowed, characters;
 };
 
 /* Limits the memory of this process. plain: it knows only bytes, and no CR. -ERR_CONFIG: a bad pattern. */

@@ -17,15 +17,35 @@
 
 /* --- beyond ASCII ----------------------------------------------------------------------------- */
 
+/* What glib has told of the characters of two bytes, since most alphabets have those. 0: not asked yet. */
+static _Thread_local struct {
+    uint32_t type_bit;
+    gunichar small;
+} known[0x800];
+
+static inline uint32_t type_bit_of(gunichar c)
+{
+    if (c >= ARRAY_LEN(known))
+        return 1u << g_unichar_type(c);
+    return known[c].type_bit ? known[c].type_bit : (known[c].type_bit = 1u << g_unichar_type(c));
+}
+
+static inline gunichar small_of(gunichar c)
+{
+    if (c >= ARRAY_LEN(known))
+        return g_unichar_tolower(c);
+    return known[c].small ? known[c].small : (known[c].small = g_unichar_tolower(c));
+}
+
 /* A mark belongs to what it follows, which may be an emoji. */
-static bool is_in_word(gunichar c, bool follows_word)
+static inline bool is_in_word(gunichar c, bool follows_word)
 {
     const unsigned letters = 1u << G_UNICODE_LOWERCASE_LETTER | 1u << G_UNICODE_UPPERCASE_LETTER |
                              1u << G_UNICODE_TITLECASE_LETTER | 1u << G_UNICODE_MODIFIER_LETTER |
                              1u << G_UNICODE_OTHER_LETTER;
     const unsigned marks = 1u << G_UNICODE_SPACING_MARK | 1u << G_UNICODE_ENCLOSING_MARK |
                            1u << G_UNICODE_NON_SPACING_MARK;
-    return (letters | (follows_word ? marks : 0)) >> g_unichar_type(c) & 1;
+    return (letters | (follows_word ? marks : 0)) & type_bit_of(c);
 }
 
 /* The accents, voicing marks of kana and parts of Hangul that some systems store apart from their letter. */
@@ -60,7 +80,7 @@ static __attribute__((noinline)) uint64_t add_other_letters(struct words *w, uin
 }
 
 /* 0 at the end, and for a byte that begins no character. *ret_n: its length. */
-static gunichar character_at(const uint8_t *p, const uint8_t *end, unsigned *ret_n)
+static inline gunichar character_at(const uint8_t *p, const uint8_t *end, unsigned *ret_n)
 {
     gunichar c = p < end && *p < 0x80 ? *p : 0;
     const unsigned n = p < end ? utf8_decode(p, end, &c) : 0;
@@ -86,8 +106,7 @@ bool words_fold_beyond_ascii(struct bytes text, GByteArray *ret)
     g_byte_array_set_size(ret, 0);
     for (const uint8_t *p = from; (p = utf8_skip_ascii(p, end)) < end; p += n) {
         const gunichar c = character_at(p, end, &n);
-        const gunichar small =
-            c == SIGMA && ends_word(text, p, p + n) ? FINAL_SIGMA : g_unichar_tolower(c);
+        const gunichar small = c == SIGMA && ends_word(text, p, p + n) ? FINAL_SIGMA : small_of(c);
         char bytes[6];
         if (small == c)
             continue;
