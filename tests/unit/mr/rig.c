@@ -54,6 +54,16 @@ int client_create(const struct client_options *o, struct client **ret, struct er
     return 0;
 }
 
+unsigned rig_inode_reads(struct rig *r UNUSED)
+{
+    unsigned n = 0;
+    pthread_mutex_lock(&made_lock);
+    for (guint i = 0; i < made->len; i++)
+        n += fake_read_behind(g_array_index(made, struct made, i).client, 'I');
+    pthread_mutex_unlock(&made_lock);
+    return n;
+}
+
 void rig_expire(struct rig *r UNUSED)
 {
     pthread_mutex_lock(&made_lock);

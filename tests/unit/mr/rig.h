@@ -46,6 +46,8 @@ void rig_expire(struct rig *r);
 /* The node's session is lost to newcomers, and the next one it asks for is refused, once. */
 void rig_refuse(struct rig *r, unsigned node);
 bool rig_refused(const struct rig *r); /* it was */
+/* Requests with which the threads of the services have read inodes. Not once one was stopped. */
+unsigned rig_inode_reads(struct rig *r);
 
 /* Whole files by path; parents must be there. */
 void rig_write(struct rig *r, const char *path, const char *text, size_t n);

@@ -108,6 +108,24 @@ TEST(an_unfinished_line_of_utf16_has_no_words)
     check("map: @words\n", TEXT("\377\376a\0\n\0b\0\n\0"), TEXT("c\0"), "a\t1\nb\t1\n");
 }
 
+TEST(a_quote_that_is_never_closed_does_not_take_the_rows_after_it_along)
+{
+    rig_begin(&g, 1);
+    pin(CSV_SUM, TEXT("k,v\na,1\n\"b,2\nc,3\nd,4\n"));
+    append("log", TEXT("e,5\nf,6\ng,7\n"));
+    g.drained[1] = false;
+    assert_string_equal(rig_wait(&g, "x"), "failed");
+    T_CONTAINS(rig_cat(&g, "x", "error"), "/log:3");
+    rig_end(&g);
+}
+
+TEST(a_quoted_field_is_unfinished_if_it_is_closed_later_or_is_in_its_first_line)
+{
+    check(CSV_SUM, TEXT("k,v\na,1\n\"a\n"), rows("", "line\n", 500000, "\",2"), "a,1\n");
+    check(CSV_SUM, TEXT("k,v\na,1\n\"a\n"), TEXT("b\",2\n\"c\n"), "a,1\n");
+    check(CSV_SUM, TEXT("k,v\n\"\n\",1\n\"a"), TEXT("b"), "\"\n\",1\n");
+}
+
 TEST(a_table_whose_header_is_unfinished_is_empty)
 {
     check(CSV_SUM, TEXT("k,"), TEXT("v\na,1\n"), "");
@@ -151,6 +169,29 @@ TEST(the_snapshot_of_a_job_cuts_no_record)
     check("snapshot: yes\nmap: cat\n", TEXT("1\n25"), BYTES_NONE, "1\n25\n");
     check("snapshot: yes\nreduce: @sum\n", rows("", "a\t1\n", 400000, "a\t2"), TEXT("5\n"),
           "a\t400000\n");
+}
+
+TEST(the_snapshot_of_a_job_costs_no_request_for_each_small_file)
+{
+    enum { FILES = 1000 };
+    const struct bytes texts[] = {TEXT("a"), packed(TEXT("a\n"))};
+    uint64_t bytes = 0;
+    rig_begin(&g, 1);
+    rig_mkdir(&g, "/in");
+    for (unsigned i = 0; i < FILES; i++) {
+        g_autofree char *path = g_strdup_printf("/in/%u", i);
+        rig_write(&g, path, (const char *)texts[i % 2].p, texts[i % 2].n);
+        bytes += texts[i % 2].n;
+    }
+    g.drained[1] = true;
+    T_OK(rig_submit(&g, "x", "input: /in\nsnapshot: yes\nreduce: @count\nreduces: 1\n"));
+    T_EVENTUALLY(strstr(rig_cat(&g, "x", "status"), "state     running"));
+    rig_append(&g, "/in/500", "b\n");
+    const unsigned before = rig_inode_reads(&g);
+    assert_string_equal(finish(), "a\t999\n");
+    assert_in_range(rig_inode_reads(&g) - before, 1, FILES / 2);
+    assert_int_equal(rig_counter(&g, "x", "raftfs\tmap-read-bytes"), bytes - 1);
+    rig_end(&g);
 }
 
 TEST(a_log_that_was_written_anew_tells_nothing_about_its_snapshot)
