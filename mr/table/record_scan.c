@@ -67,6 +67,7 @@ static size_t last_end(struct record_scan *r, struct bytes text)
     }
     for (size_t n = 1; n; end += n)
         n = quote_scan_record(&r->quote, &r->form.dialect, bytes_of(text.p + end, text.n - end));
+    r->spans_lines = (r->spans_lines && !end) || memchr(text.p + end, '\n', text.n - end);
     return end;
 }
 
@@ -108,4 +109,9 @@ bool record_scan_is_complete(const struct record_scan *r, struct bytes next)
     if (c == '\r' && r->format.kind != FORMAT_NUL && next.n >= (size_t)2 * r->unit)
         c = narrow(r, next.p + r->unit);
     return ends_record(&ahead, c);
+}
+
+bool record_scan_has_open_lines(const struct record_scan *r)
+{
+    return r->spans_lines && r->quote.state == CSV_QUOTED;
 }

@@ -20,6 +20,7 @@ struct record_scan {
     /* Private: */
     struct format format;
     struct quote_scan quote;
+    bool spans_lines;   /* the bytes from `end` on have a newline */
     unsigned titles;    /* lines to come in which quotes do not count */
     unsigned unit, low; /* the bytes of a character, and which of them is the lowest */
     uint8_t character[4];
@@ -33,3 +34,5 @@ void record_scan_seek(struct record_scan *r, uint64_t at, const struct quote_sca
 void record_scan_feed(struct record_scan *r, struct bytes text);
 /* True if the last record is complete, or lacks only the line end with which `next` begins. */
 bool record_scan_is_complete(const struct record_scan *r, struct bytes next);
+/* True if the last record has several lines, and ends within quotes. These lines are rows if a quote is missing. */
+bool record_scan_has_open_lines(const struct record_scan *r);

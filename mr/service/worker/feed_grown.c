@@ -46,24 +46,34 @@ int feed_has_grown(struct feeder *f, const struct split_record *s, bool *ret)
     *ret = may_have_grown(f, s);
     if (!*ret || !reads_own_snapshot(f, s))
         return 0;
-    const int no = volume_getattr(volume_live(f->volume), s->ino, &live);
+    const int no = small_inputs_live_attr(f, s->ino, &live);
     *ret = no == 0 && live.size > s->size && attempt_has_pinned(s, &live);
     return live_error(f, s, no);
 }
 
-/* buf: RECORD_SCAN_NEXT bytes. */
-static int read_next(struct feeder *f, const struct split_record *s, uint8_t *buf,
-                     struct bytes *ret)
+/* Whether the live file shows that the last record, which r has scanned up to the pin, goes on. A quote that stays open
+ * shows nothing: it may be a stray one, which the task must report, or the rows after it would be lost. */
+static int record_goes_on(struct feeder *f, const struct split_record *s, struct record_scan r,
+                          bool *ret)
 {
+    const uint64_t start = r.end;
     struct volume_file *file;
-    *ret = BYTES_NONE;
+    *ret = false;
     const int no =
         volume_file_open(volume_live(f->volume), s->ino, O_RDONLY, &f->a->who.reads, &file);
     if (no < 0)
         return live_error(f, s, no);
-    const int64_t k = volume_read(file, buf, RECORD_SCAN_NEXT, s->size);
+    int64_t k = volume_read(file, f->buf, RECORD_SCAN_NEXT, r.at);
+    bool is_open = k > 0 && record_scan_has_open_lines(&r);
+    *ret = k > 0 && !record_scan_is_complete(&r, bytes_of(f->buf, (size_t)k));
+    while (is_open && k > 0 && r.at - start <= RECORD_MAX && !attempt_stopped(f->a)) {
+        record_scan_feed(&r, bytes_of(f->buf, (size_t)k));
+        is_open = r.end == start && record_scan_has_open_lines(&r);
+        k = is_open ? volume_read(file, f->buf, FS_BLOCK - r.at % FS_BLOCK, r.at) : 0;
+        attempt_touch(f->a);
+    }
     volume_file_close(file);
-    *ret = bytes_of(buf, (size_t)MAX(k, 0));
+    *ret = *ret && !is_open;
     return live_error(f, s, (int)k);
 }
 
@@ -130,9 +140,7 @@ static int find_last_record(struct feeder *f, struct volume_file *file,
 int feed_trim(struct feeder *f, struct volume_file *file, struct split_record *s)
 {
     struct record_scan last;
-    uint8_t buf[RECORD_SCAN_NEXT];
-    struct bytes next = BYTES_NONE;
-    bool grown = may_have_grown(f, s), owned = false, binary = false;
+    bool grown = may_have_grown(f, s), owned = false, is_cut = false, binary = false;
     if (!grown || f->compression)
         return 0;
     /* A small file is in memory, so a look at its end usually saves the request. */
@@ -142,8 +150,8 @@ int feed_trim(struct feeder *f, struct volume_file *file, struct split_record *s
     if (rc == 0 && owned && !file)
         rc = feed_has_grown(f, s, &grown);
     if (rc == 0 && owned && grown)
-        rc = read_next(f, s, buf, &next);
-    if (rc < 0 || !next.n || record_scan_is_complete(&last, next))
+        rc = record_goes_on(f, s, last, &is_cut);
+    if (rc < 0 || !is_cut)
         return rc;
     if (is_whole_file(s) && input_may_be_binary(f->a->spec))
         rc = feed_is_binary(f, file, s, &binary);

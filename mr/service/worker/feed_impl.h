@@ -48,6 +48,8 @@ struct small_inputs *small_inputs_create(const struct spec *s);
  * that cannot be read so. */
 const struct volume_small_file *small_inputs_get(struct feeder *f, uint32_t i);
 bool small_inputs_has(const struct small_inputs *b, uint32_t i); /* without a request */
+/* volume_getattr outside the snapshot f->volume. The files of a batch share their requests. */
+int small_inputs_live_attr(struct feeder *f, fs_ino ino, struct volume_attr *ret);
 
 /* feed_table.c. begins_segment: it does not continue the previous split of a sample. */
 int feed_table(struct feeder *f, struct volume_file *file, const struct split_record *s,

@@ -30,8 +30,10 @@ int feed_read_private(struct feeder *f, struct volume_file *file, const struct s
         return errmsg_set(&f->msg, -ERR_FAILED, "input changed: %.*s has been truncated",
                           (int)s->path.n, (const char *)s->path.p);
     }
-    f->read += n;
-    attempt_count_io(f->a, n, 0);
+    if (file) { /* A small file counts when it is fed. */
+        f->read += n;
+        attempt_count_io(f->a, n, 0);
+    }
     *ret = bytes_of(file ? f->buf : f->small + at, n);
     attempt_touch(f->a);
     return 0;

@@ -9,6 +9,9 @@ struct small_inputs {
     unsigned files_max;
     uint32_t first, n; /* the splits that `files` has */
     struct volume_small_file files[BATCH_FILES];
+    enum { LIVE_UNASKED, LIVE_KNOWN, LIVE_FAILED } live_state;
+    struct volume_small_file
+        live[BATCH_FILES]; /* the same files outside the snapshot, without contents */
     uint8_t contents[BATCH_BYTES];
 };
 
@@ -35,6 +38,7 @@ static bool read_batch(struct feeder *f, uint32_t first)
     struct small_inputs *b = f->small_inputs;
     size_t used = 0;
     b->first = first;
+    b->live_state = LIVE_UNASKED;
     for (b->n = 0; b->n < b->files_max && first + b->n < f->n_splits; b->n++) {
         const struct split_record *s = &f->splits[first + b->n];
         if (!is_small(s) || s->snapshot != f->splits[first].snapshot ||
@@ -61,4 +65,26 @@ const struct volume_small_file *small_inputs_get(struct feeder *f, uint32_t i)
         return NULL;
     const struct volume_small_file *file = &b->files[i - b->first];
     return file->error ? NULL : file;
+}
+
+static bool read_live(struct small_inputs *b, struct volume *live)
+{
+    if (b->live_state == LIVE_UNASKED) {
+        for (uint32_t i = 0; i < b->n; i++)
+            b->live[i] = (struct volume_small_file){.ino = b->files[i].ino};
+        b->live_state = volume_read_small_files(live, b->live, b->n) ? LIVE_FAILED : LIVE_KNOWN;
+    }
+    return b->live_state == LIVE_KNOWN;
+}
+
+int small_inputs_live_attr(struct feeder *f, fs_ino ino, struct volume_attr *ret)
+{
+    struct small_inputs *b = f->small_inputs;
+    uint32_t i = 0;
+    while (i < b->n && b->files[i].ino != ino)
+        i++;
+    if (i == b->n || !read_live(b, volume_live(f->volume)))
+        return volume_getattr(volume_live(f->volume), ino, ret);
+    *ret = b->live[i].attr;
+    return b->live[i].error;
 }
