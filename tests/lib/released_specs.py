@@ -12,6 +12,7 @@ import io
 import os
 import pathlib
 import random
+import shutil
 import sys
 import tarfile
 
@@ -31,6 +32,20 @@ SEMICOLONS = {'a': 'Rome;ann;1\nRome;ann;2\nOslo;bob;3\n'}
 NESTED = ''.join(f'{row}\1k\3l\5m\4n\5o\2p\n' for row in '123')
 PRIVATE = 'map: cat / output: %.home/out'
 PAIRS = 'sep: ; / map: @select 1 2 / then:'
+ONE = 'x\t1\n'
+
+# The reasons, each an item of "Changes of jobs at level 11" in raftfs-upgrade(7). sh/810 shows confinement, and sh/554
+# inputs that change.
+PRIVACY = 'a result is as private as its input'
+PIPELINES = 'a pipeline fails with any of its commands'
+ERRORS = 'warnings of wrong results are errors'
+ONE_REDUCE = 'a reduce command runs once'
+CONTENTS = 'a resume compares contents'
+LISTING = 'a job reads each file once, or says what it cannot read'
+UNICODE = '@words and @grep know Unicode'
+SPREADSHEETS = 'what spreadsheets add is no row'
+FORMULAS = 'text stays text in a report'
+EXPANSION = 'the expansion of input has a limit'
 
 
 def archive():
@@ -67,6 +82,30 @@ def seen_by_others(job):
     return 'open' if (job / 'out').stat().st_mode & 0o077 else 'closed', ''
 
 
+def again(change, spec):
+    """Changes the input directory after a first job, and gives the outcome of a second one."""
+    def run_again(job):
+        change(job.parents[1] / job.name)
+        return submit(job.with_name(job.name + '-next'), spec.replace('%', '/' + job.name))
+    return run_again
+
+
+def listed(change, want, pattern='%', **named):
+    return Case({'a': ONE}, 'reduce: @sum', want, then=again(change, f'input: {pattern} / reduce: @sum'), differs=LISTING, **named)
+
+
+def copy_into(name):
+    return lambda inputs: shutil.copytree(inputs, inputs / name, ignore=lambda *_: [name])
+
+
+def seen_once_input_is_closed(job):
+    def close(inputs):
+        shutil.chown(inputs / 'a', os.geteuid() or 'nobody')
+        (inputs / 'a').chmod(0o600)
+    again(close, 'input: % / map: cat')(job)
+    return seen_by_others(job.with_name(job.name + '-next'))
+
+
 def resumed(spec, want, change=lambda file: None, limits='', **named):
     """A batch of three files with a bad second one. `change` gets the first one before the resume."""
     def resume(job):
@@ -88,12 +127,13 @@ WRITTEN = [
     Case({'a': 'x\n'}, 'map: cat # no MR_OUT / then: / map: cat', 'x\n'),
     Case({'a': 'x\n'}, 'feed: files / map: cat i?/*', 'x\n'),
     Case({'a': '{"k":1}\n'}, 'format: jsonl / feed: files / map: @select .k / reduce: cat in/*', '1\n'),
-    Case(archive(), 'map: grep -ac ERROR', '1\n', says='not text'),
+    Case(archive(), 'map: grep -ac ERROR', FAILS, says='not text', differs=ERRORS),
+    Case(archive(), 'split: file / map: grep -ac ERROR', '1\n'),
     Case(archive(), 'map: @grep ^ERROR', FAILS),
     # Headers between stages.
     Case(SALES, f'{CSV} / files: %/.names / reduce: cat ".names" - / {NEXT} / reduce: @count', 'Oslo,1\nRome,2\n'),
     Case(SALES, f'{CSV} / map: cat / {NEXT} / reduce: @count', FAILS, says='out-columns'),
-    Case(SALES, f'{CSV} / map: tr a-z A-Z / {NEXT} / map: cat', 'OSLO,2\nROME,3\n', says='out-columns'),
+    Case(SALES, f'{CSV} / map: tr a-z A-Z / {NEXT} / map: cat', FAILS, says='out-columns', differs=ERRORS),
     Case({'a': 'x,y\nk,v\na,1\n'}, f'{CSV} / map: cat / {NEXT} / map: @select v', '1\n'),
     Case({'a': '# GDP\nland,2025\nDE,4\n'}, 'format: csv / header: 2 / map: @select 2', '4\n', says='a row'),
     # The order of columns.
@@ -103,7 +143,7 @@ WRITTEN = [
     Case(SWAPPED, f'{CSV} / reduce: cat', '1,10\n2,20\n'),
     Case(SWAPPED, f'{CSV} / map: case $MR_INPUT in */a) cut -d, -f1;; *) cut -d, -f2;; esac', '1\n20\n', says='skip-lines'),
     Case(SWAPPED, 'input: %/a %/b / sep: , / header: yes / map: cat / reduce: @join -v 2', '20,2\n'),
-    Case({**SWAPPED, 'b': 'tax,id,price\n0,2,20\n'}, f'{CSV} / map: cut -d, -f1', '1\n0\n', says='columns differ'),
+    Case({**SWAPPED, 'b': 'tax,id,price\n0,2,20\n'}, f'{CSV} / map: cut -d, -f1', FAILS, says='is column 2 here', differs=ERRORS),
     Case(SWAPPED, f'{CSV} / map: @select 1', FAILS),
     # Later stages without sep.
     Case(SEMICOLONS, f'{PAIRS} / reduce: @top 1', 'Rome;ann\t2\n'),
@@ -150,6 +190,7 @@ WRITTEN = [
     Case({'a': 'x\n'}, PRIVATE, 'closed', then=seen_by_others),
     Case({'a': 'x\n'}, PRIVATE, 'linked', then=storage),
     Case({'a': 'x\n'}, PRIVATE, 'x\n', then=read_by_next_job),
+    Case({'a': 'x\n'}, 'map: cat', 'closed', then=seen_once_input_is_closed, differs=PRIVACY),
     # Items.
     items({'a': 'x', 'b': '', 'c.gz': 'xyz'}, 'file / map: wc -c <"$1"', '1\n0\n3\n'),
     items({'a': 'x\n', 'part-1': 'y\n'}, 'file / map: tr xy XY <"$1" >"$2"', 'Y\na: X\n'),
@@ -167,6 +208,26 @@ WRITTEN = [
     resumed('file / skip-bad: 1 / every: 1h / map: grep -v x "$1"', '3\n', os.unlink),
     resumed('line / skip-bad: 1 / map: factor "$1"', '3: 3\n', os.unlink),
     resumed('file / map: grep -v x "$1"', '1\n3\n', limits='skip-bad: 1'),
+    resumed('file / skip-bad: 1 / map: grep -v x "$1"', '3\n1\n', lambda a: (shutil.copy(a, a.with_name('d')), a.unlink()),
+            differs=CONTENTS),
+    # Pipelines and reduces.
+    Case({'a': 'a\n'}, "tries: 1 / map: sh -c 'cat; exit 3' | cat", FAILS, differs=PIPELINES),
+    Case({'a': 'a\n'}, "pipefail: no / map: sh -c 'cat; exit 3' | cat", 'a\n'),
+    Case({'a': 'a\n'}, 'map: grep x | sort; yes | head -n 1', 'y\n'),
+    Case({'a': 'a b c d e f g h\n'}, 'feed: files / map: @words / reduce: cat in/* | wc -l', '8\n', differs=ONE_REDUCE),
+    # Which files are read.
+    listed(copy_into('old'), FAILS, says='/**'),
+    listed(copy_into('_temporary'), ONE, '%/**'),
+    listed(lambda inputs: (inputs / 'b').symlink_to('gone'), FAILS),
+    listed(lambda inputs: (inputs / 'current').symlink_to('a'), ONE),
+    Case({'a': ONE}, 'input: %/** / reduce: @sum / output: %/total', ONE, differs=LISTING,
+         then=again(lambda _: None, 'input: %/** / reduce: @sum / output: %/total / overwrite: yes')),
+    Case({'a.gz': gzip.compress(b'x\n')}, 'expansion: any / map: cat', 'x\n', differs=EXPANSION),
+    # Text as people save it.
+    Case({'a': 'GRÜN grün\n'}, 'map: @words -i / reduce: @count', 'grün\t2\n', differs=UNICODE),
+    Case({'a': 'a\nb\n'.encode('utf-16')}, 'map: @grep b', 'b\n', differs=UNICODE),
+    Case({'a': 'sep=,\r\n1,2\r\n,\r\n'}, 'format: csv / map: @select 1 2', '1,2\n', differs=SPREADSHEETS),
+    Case({'a': 'k\n=1\n'}, f'{CSV} / map: @select k / out-header: yes', "k\n'=1\n", says='out-formulas', differs=FORMULAS),
     # Incremental jobs with their output inside their input.
     items({'a': 'x\n'}, 'file / map: tr x y <"$1" >"$2.txt" / every: 1h / output: %/made', 'a.txt: y\n'),
     Case({'a': 'x\nx\n'}, 'reduce: @count / every: 1h / output: %/counts', 'x\t2\n'),

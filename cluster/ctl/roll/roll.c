@@ -387,7 +387,8 @@ static void report_success(const struct roll *r)
     printf("All %u nodes run raftfs %s.\n", r->n_done, any_archive(r)->version);
     clients_print_remaining(r->clients);
     if (l.held)
-        printf("Feature level %u is held. When you need no way back: raftfsctl upgrade finish\n",
+        printf("Feature level %u is held. When you need no way back: raftfsctl upgrade finish\n"
+               "That confines the commands of jobs; first see job-access in raftfs-upgrade(7)\n",
                l.level);
 }
 
