@@ -47,6 +47,8 @@ say "a script decides, as a side input or on the machine"
 echo 'case $MR_HEADER in *shop*) cut -d, -f3 ;; *) cut -d, -f2 ;; esac' >by-name && echo 'cut -d, -f2' >by-place
 gives '10 20' "$csv" 'files: /by-name' 'map: sh by-name'
 gives '10 20' "$csv" "map: sh $T/by-name"
+{ cat by-name && printf 'exit\n\0'; } >compiled
+gives '10 20' "$csv" "map: sh $T/compiled"
 fails_with 'is column 3 here' "$csv" 'files: /by-place' 'map: sh by-place'
 
 say "columns may be added at the end, or renamed, but not swapped there"
@@ -85,9 +87,11 @@ fails_with 'use numbers' "$blanks" 'map: @select RSS'
 
 say "a filter reads an archive"
 printf '\nfound\n' >log && tar cf a.tar log && gzip -k a.tar || fail "tar"
-fails_with 'write split: file)' 'input: /a.tar' 'map: grep -a found'
-fails_with 'write split: file)' 'input: /a.tar' 'map: grep -a found' 'mode: check'
-fails_with 'and decompress it in the command' 'input: /a.tar.gz' 'map: grep -a found'
+fails_with 'the comment # MR_INPUT' 'input: /a.tar' 'map: grep -a found'
+fails_with 'the comment # MR_INPUT' 'input: /a.tar' 'map: grep -a found' 'mode: check'
+fails_with 'the comment # MR_INPUT' 'input: /a.tar.gz' 'map: grep -a found'
+gzip -k log || fail "gzip"
+gives 'found found found' 'input: /a.tar' 'input: /a.tar.gz' 'input: /log.gz' 'map: grep -a found # MR_INPUT'
 gives found 'input: /a.tar' 'split: file' 'map: grep -a found'
 gives found 'input: /a.tar.gz' 'split: file' 'map: zcat | grep -a found'
 
@@ -108,6 +112,7 @@ gives 1 "$mixed" 'map: cat in/*.csv; true # in/*'
 say "all suffixes are cut off"
 files 'x' && mv t/1 t/a.b.c
 fails_with 'x.job:1: map: ${2%%.*} is outside the result' 'input: /t' 'each: file' 'map: echo "${2%%.*}"'
+fails_with 'is outside the result' 'input: /t' 'each: file' 'map: echo "${2%%.[a-z]*}"'
 gives a 'input: /t' 'each: file' 'map: n=${2##*/}; basename "${2%/*}/${n%%.*}"'
 gives a.b 'input: /t' 'each: file' 'map: basename "${2%%.c}"'
 gives '' 'input: /t' 'each: file' 'map: x=$2; : "${x%%.*}"'
