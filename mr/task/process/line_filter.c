@@ -11,11 +11,12 @@ int line_filter_check(const struct input *in)
                     in->container->name);
         return 0;
     }
+    /* Not `split: file`, with which compressed text beside it would stay compressed. */
     const int rc = remarks_object(&t->remarks, &t->msg, -ERR_FORMAT, "container",
                                   "%s is %s, not text, but the command seems to read lines (unpack "
-                                  "or exclude it; if that is meant, write split: file%s)",
-                                  in->path, in->container->name,
-                                  in->compression ? ", and decompress it in the command" : "");
+                                  "or exclude it; if that is meant, end the command with the "
+                                  "comment # MR_INPUT)",
+                                  in->path, in->container->name);
     t->fatal |= rc < 0;
     return rc;
 }
