@@ -12,10 +12,26 @@
 #define WORDS     "(?:\\w++|'[\\w ]++'|\"[\\w ]++\")"
 #define GREP      "grep(?: ++-[ivwF]++)*+ ++"
 #define SEP       " *+(?|'(\\\\t|.)'|\"(.)\"|([,:]))"
-#define CUT       "^cut ++(?:-d" SEP " ++)?+-f *+(\\d++(?:[-,]\\d++)*+)" THEN_PIPE
+#define START     "^(?:" GREP WORDS " *+\\| *+)*+"
+#define LIST      "\\d++(?:[-,]\\d++)*+"
+
+/* In each of these, group 1 is the separator, and group 2 names the fields. */
+#define CUT         START "cut ++(?:-d" SEP " ++)?+-f *+(" LIST ")" THEN_PIPE
+#define CUT_F_FIRST START "cut ++(?=-f *+" LIST " ++-d" SEP THEN_PIPE ")-f *+(" LIST ")"
+#define AWK_VARS    "(?:-v *+(?![FR]S=)\\w++=(?:[\\w,.:]++|'[^']*+'|\"[^\"$`']*+\") ++)*+"
+#define AWK         START "awk ++" AWK_VARS "-F" SEP " ++" AWK_VARS "'([^']*+)'" THEN_PIPE
+#define AWK_BEGIN                                                                                  \
+    START "awk ++'BEGIN *+\\{ *+FS *+= *+(?:OFS *+= *+)?+\"(\\\\t|.)\""                            \
+          "(?: *+; *+OFS *+= *+\"[^\"']*+\")?+[ ;]*+\\}([^']*+)'" THEN_PIPE
+
+/* A string; a regular expression that is not matched with the whole line; and the sign of a division. */
+#define AWK_HARMLESS                                                                               \
+    "\"(?:[^\"\\\\]|\\\\.)*+\"|~ *+/(?:[^/\\\\]|\\\\.)*+/|"                                        \
+    "(?:[)\\]]|\\b(?!(?:printf?|return|else|do|case|exit)\\b)\\w++) *+\\K/"
 /* Each rule has an action, since one without prints the whole line. */
-#define AWK            "^awk ++-F" SEP " ++'((?:[^{}';/\\n]*+\\{[^{}']*+\\}\\s*+)++)'" THEN_PIPE
-#define AWK_WHOLE_LINE "\\$(?![1-9])|\\b(?:NF|FS|RS|length|getline)\\b|[/~]|\\bprint(?! *+[$\"\\w])"
+#define AWK_RULES "^\\s*+(?:[^{};\\n]*+(\\{(?:[^{}]++|(?1))*+\\})\\s*+)++\\z"
+#define AWK_WHOLE_LINE                                                                             \
+    "\\$(?![1-9])|\\b(?:NF|FS|RS|getline|length(?!\\(\\$))\\b|[/#\"]|\\bprint(?! *+[$\\w])"
 
 static bool matches(const char *pattern, const char *text)
 {
@@ -44,16 +60,25 @@ static unsigned largest_number(const char *text, const char *marks)
     return (unsigned)MIN(largest, LAST_COLUMN_UNKNOWN);
 }
 
+static unsigned last_column_of_awk(const char *program)
+{
+    g_autoptr(GRegex) harmless = g_regex_new(AWK_HARMLESS, G_REGEX_RAW, 0, NULL);
+    g_autofree char *code = g_regex_replace_literal(harmless, program, -1, 0, " 0 ", 0, NULL);
+    return code && matches(AWK_RULES, code) && !matches(AWK_WHOLE_LINE, code)
+               ? largest_number(code, "$")
+               : LAST_COLUMN_UNKNOWN;
+}
+
 unsigned last_column_of(const char *command, char sep, bool is_result)
 {
-    if (matches("^(?:" GREP WORDS " *+\\| *+)?+" WC, command) ||
-        matches("^" GREP "-c ++" WORDS THEN_PIPE, command) ||
-        (is_result && matches("^" GREP WORDS END, command)))
+    if (matches(START WC, command) || matches(START GREP "-c ++" WORDS THEN_PIPE, command) ||
+        (is_result && matches(START GREP WORDS END, command)))
         return 0;
     g_autofree char *list = find_fields(CUT, command, sep);
+    list = list ? list : find_fields(CUT_F_FIRST, command, sep);
     if (list)
         return largest_number(list, ",-");
     g_autofree char *program = find_fields(AWK, command, sep);
-    return program && !matches(AWK_WHOLE_LINE, program) ? largest_number(program, "$")
-                                                        : LAST_COLUMN_UNKNOWN;
+    program = program ? program : find_fields(AWK_BEGIN, command, sep);
+    return program ? last_column_of_awk(program) : LAST_COLUMN_UNKNOWN;
 }
