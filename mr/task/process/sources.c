@@ -34,8 +34,8 @@ static struct bytes view(GBytes *b)
     return bytes_of(g_bytes_get_data(b, NULL), g_bytes_get_size(b));
 }
 
-/* Of GBytes. */
-static GPtrArray *collect(const struct spec *s)
+/* Of GBytes. compiled: also programs on this machine that are no scripts. */
+static GPtrArray *collect(const struct spec *s, bool compiled)
 {
     GPtrArray *all = g_ptr_array_new_with_free_func((GDestroyNotify)g_bytes_unref);
     g_ptr_array_add(all, g_string_free_to_bytes(text_of_spec(s)));
@@ -47,7 +47,7 @@ static GPtrArray *collect(const struct spec *s)
     g_autoptr(GPtrArray) paths = paths_in_spec(s);
     for (guint i = 0; i < paths->len; i++) {
         g_autoptr(GBytes) file = map_file(paths->pdata[i]);
-        if (file && !memchr(view(file).p, '\0', MIN(view(file).n, TEXT_PROOF_BYTES)))
+        if (file && (compiled || !memchr(view(file).p, '\0', MIN(view(file).n, TEXT_PROOF_BYTES))))
             g_ptr_array_add(all, TAKE(file));
     }
     return all;
@@ -55,7 +55,7 @@ static GPtrArray *collect(const struct spec *s)
 
 void sources_append(const struct spec *s, size_t limit, GString *to)
 {
-    g_autoptr(GPtrArray) all = collect(s);
+    g_autoptr(GPtrArray) all = collect(s, false);
     for (guint i = 0; i < all->len; i++) {
         const struct bytes b = view(all->pdata[i]);
         g_string_append_len(to, (const char *)b.p, (gssize)MIN(b.n, limit));
@@ -64,7 +64,7 @@ void sources_append(const struct spec *s, size_t limit, GString *to)
 
 bool sources_mention(const struct spec *s, const char *word)
 {
-    g_autoptr(GPtrArray) all = collect(s);
+    g_autoptr(GPtrArray) all = collect(s, true);
     for (guint i = 0; i < all->len; i++) {
         const struct bytes b = view(all->pdata[i]);
         if (memmem(b.p, b.n, word, strlen(word)))
