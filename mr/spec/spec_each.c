@@ -85,7 +85,9 @@ int spec_check_each_order(struct parser *p)
 
 const char *spec_check_item_path(const struct spec *s)
 {
-    if (s->each != EACH_FILE || !strstr(s->map.text, "${2%%.*"))
+    /* With only wildcards after it, the dot of a directory matches, too. */
+    static const char cut[] = "\\$\\{2%%\\.(?:\\?|\\[[^]]*+\\])*+\\*";
+    if (s->each != EACH_FILE || !g_regex_match_simple(cut, s->map.text, G_REGEX_RAW, 0))
         return NULL;
     return "${2%%.*} is outside the result, whose directory has dots (write one percent sign; to "
            "remove all suffixes, n=${2##*/} and then \"${2%/*}/${n%%.*}\"; if it is meant, copy $2 "
