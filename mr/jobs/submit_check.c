@@ -218,7 +218,8 @@ int submit_check_text(struct submit *s)
     int rc = spec_parse(s->file, s->text, s->n, &spec, &s->msg);
     if (rc < 0)
         return rc;
-    spec->old_rules = s->old_rules = !level_has_new_rules(client_level(s->st.client));
+    s->old_rules = !level_has_new_rules(client_level(s->st.client));
+    spec_use_old_rules(spec, s->old_rules);
     rc = submit_check_level(s, s->file, spec);
     if (rc == 0 && spec->after->len)
         rc = check_after(s, spec, &waits);

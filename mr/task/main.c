@@ -12,6 +12,7 @@
 #include <unistd.h>
 #include "cluster/base/text/command_line.h"
 #include "cluster/base/version.h"
+#include "mr/rules.h"
 #include "mr/task/confine/confine.h"
 #include "mr/task/confine/question.h"
 #include "mr/task/process/command.h"
@@ -209,7 +210,7 @@ static int read_spec(struct task *t, const struct arguments *a)
     if (rc == 0)
         rc = spec_parse_stage("spec", text, n, (unsigned)a->stage, &t->spec, &t->msg);
     if (rc == 0) /* A worker of 0.7.0 starts this program once its package is upgraded. */
-        t->spec->old_rules = t->spec->table.old_rules = !a->new_rules && !a->raw;
+        spec_use_old_rules(t->spec, !a->new_rules && !a->raw);
     t->remarks.old_rules = rc == 0 && t->spec->old_rules;
     if (rc == 0 && a->legacy_tables) /* from a worker of 0.7.0 whose package was upgraded */
         rc = errmsg_set(&t->msg, -ERR_CONFIG,
