@@ -95,23 +95,54 @@ TEST(an_incremental_job_reads_a_grown_file_of_utf_16_again)
     rig_end(&g);
 }
 
-TEST(words_of_another_encoding_get_a_warning_with_the_remedy)
+TEST(words_of_another_encoding_are_an_error_with_the_remedy)
 {
     rig_begin(&g, 1);
     rig_put(&g, "/t", "gr\xfcn\n");
-    run(WORDS);
-    T_CONTAINS(rig_cat(&g, "x", "status"), "encoding: windows-1252");
+    T_CONTAINS(run(WORDS), "/t is not UTF-8");
+    T_CONTAINS(run("input: /t\nmap: @grep grün\n"), "encoding: windows-1252");
     assert_string_equal(run(WORDS "encoding: windows-1252\n"), "grün\t1\n");
+    assert_string_equal(run(WORDS "encoding: bytes\n"), "gr\t1\nn\t1\n");
+    assert_string_equal(run("input: /t\nmap: @grep gr.n\n"), "gr\xfcn\n");
+    rig_put(&g, "/t", "k\nx\ncaf\xe9\n");
+    T_CONTAINS(run(WORDS "format: csv\nheader: yes\nskip-bad: 5\n"), "/t is not UTF-8");
+    rig_put(&g, "/t", "\xe4\xee\xec\n");
+    T_CONTAINS(run(WORDS), "/t is not UTF-8");
     rig_end(&g);
 }
 
-TEST(lines_that_end_with_cr_get_a_warning_with_the_remedy)
+TEST(some_garbage_in_a_log_is_only_a_warning)
 {
+    g_autoptr(GString) rare = g_string_new("ok\xfcok\n");
+    repeat(rare, "ok\n", 100);
+    const char *const logs[] = {
+        "ok \x16\x03\xfcx\xe9\n", "ok \xff\xfe\n",          "ok\xc3\nok\xe2\x82\n",
+        "\x93ok\x94\n",           "ok ä\nok ö\nok\xfcok\n", rare->str,
+    };
     rig_begin(&g, 1);
-    rig_put(&g, "/t", "one\rtwo\r");
-    run("input: /t\nmap: @grep two\n");
-    T_CONTAINS(rig_cat(&g, "x", "status"), "encoding: bytes");
-    assert_string_equal(run("input: /t\nmap: @grep two\nencoding: bytes\n"), "two\n");
+    for (size_t i = 0; i < ARRAY_LEN(logs); i++) {
+        rig_put(&g, "/t", logs[i]);
+        T_CONTAINS(run(WORDS), "ok\t");
+        T_CONTAINS(rig_cat(&g, "x", "status"), "encoding: windows-1252");
+    }
+    rig_end(&g);
+}
+
+TEST(grep_takes_cr_for_the_line_end_of_a_file_without_lf)
+{
+    static const char grep[] = "input: /t\nmap: @grep -v one\n";
+    rig_begin(&g, 1);
+    rig_put(&g, "/t", "one\r\rtwo\r");
+    assert_string_equal(run(grep), "\ntwo\n");
+    put_converted(BOM "one\rtwo", "UTF-16LE");
+    assert_string_equal(run(grep), "two\n");
+    g_autoptr(GString) packed = g_string_new("one\rtwo");
+    put_members(packed, packed->len);
+    assert_string_equal(run(grep), "two\n");
+    rig_put(&g, "/t", "10%\r99%\r\n");
+    assert_string_equal(run(grep), "10%\r99%\r\n");
+    rig_put(&g, "/t", "one\n10%\r99%");
+    assert_string_equal(run(grep), "10%\r99%\n");
     rig_end(&g);
 }
 
