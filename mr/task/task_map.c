@@ -195,14 +195,14 @@ static int next_converted(struct map *m, struct bytes *ret)
     return 1;
 }
 
-static int map_run_builtin(struct map *m, const char *path, uint64_t off)
+static int map_run_builtin(struct map *m, const char *path, uint64_t off, uint64_t length)
 {
     struct bytes b = BYTES_NONE, whole;
     int rc;
     if (m->native)
         native_begin_file(m->native, path);
     else
-        map_builtin_segment(&m->builtin, path);
+        map_builtin_segment(&m->builtin, path, off == 0);
     m->lines_at = 0;
     if (m->table.reader)
         return map_read_table(m, off);
@@ -216,6 +216,9 @@ static int map_run_builtin(struct map *m, const char *path, uint64_t off)
                  : lines_commit(&m->in, b.n, &whole);
         if (rc < 0)
             return too_long(m, path);
+        /* The worker ends the last line of a plain file, which makes that longer. */
+        m->builtin.lacks_newline =
+            m->input.decompressor ? m->input.added_mark : !wide && length && whole.n > length;
         rc = feed_builtin(m, whole);
         if (rc < 0)
             return rc;
@@ -224,6 +227,7 @@ static int map_run_builtin(struct map *m, const char *path, uint64_t off)
         return rc;
     if (lines_end(&m->in, &whole) < 0 && !m->t->sample)
         return not_whole(m, path, &m->t->format);
+    m->builtin.lacks_newline = true;
     return m->native && m->t->sample ? 0 : feed_builtin(m, whole);
 }
 
@@ -427,10 +431,12 @@ static int map_run_segment(struct map *m, const char *path, uint64_t off, uint64
     /* The worker prepends the first file, only so that its header is compared with the others. */
     bool header_only = s->table.by_position && off && !length;
     int rc = header_only           ? map_read_table(m, off)
-             : !spec_runs(&s->map) ? map_run_builtin(m, path, off)
+             : !spec_runs(&s->map) ? map_run_builtin(m, path, off, length)
              : m->items ? items_take_segment(m->items)
              : s->feeds_files      ? map_add_file(m, path, off)
                                    : map_run_command(m, path, off, length);
+    if (rc == 0 && s->map.builtin && !header_only)
+        rc = map_builtin_end_segment(&m->builtin, &m->t->msg);
     if (rc == 0 && s->map.builtin && spec_passes_header(s))
         rc = send_builtin_header(m);
     wide_text_close(&m->wide);

@@ -6,6 +6,8 @@
 #include "mr/task/builtin/words.h"
 
 #define ENCODING_SAMPLE KIB(16) /* of each piece of input */
+#define HEAD_BYTES KIB(64) /* of a file, by which its encoding is judged */
+#define GARBAGE_SHARE 50 /* Fewer than one in so many lines may be in any encoding. */
 
 static int skip_bad_line(const struct map_out *o, int rc, const uint8_t *p, size_t n,
                          struct errmsg *msg)
@@ -185,29 +187,66 @@ static bool depends_on_encoding(const struct spec_command *c)
     return !g_str_is_ascii(c->pattern) && g_utf8_validate(c->pattern, -1, NULL);
 }
 
-/* Any log may have some garbage, so this is no error. A file in another encoding shows it in a sample. */
+/* Is this byte, which begins no character of UTF-8, a letter of a word in an encoding such as Windows-1252? Below
+ * 0xc0 those have mostly punctuation, the last two bytes are common in garbage, and a log may cut a character. */
+static bool is_legacy_letter(struct bytes line, size_t i)
+{
+    const uint8_t c = line.p[i], next = i + 1 < line.n ? line.p[i + 1] : 0;
+    if (c < 0xc0 || c >= 0xfe)
+        return false;
+    return g_ascii_isalpha(next) || next >= 0xc0 ||
+           (c >= 0xe0 && next < 0x80 && i && g_ascii_isalpha(line.p[i - 1]));
+}
+
+static void count_line(struct head_lines *h, struct bytes line)
+{
+    const uint8_t *end = line.p + line.n, *bad = utf8_skip_valid(line.p, end);
+    h->all++;
+    h->utf8 += bad == end && !utf8_is_ascii(line.p, line.n);
+    while (bad < end && !is_legacy_letter(line, (size_t)(bad - line.p)))
+        bad = utf8_skip_valid(bad + 1, end);
+    if (bad == end)
+        return;
+    for (const uint8_t *p = line.p; p < end; p++)
+        if (*p < ' ' && !g_ascii_isspace(*p) && *p != '\033')
+            return; /* It is no text. */
+    h->legacy++;
+}
+
+static void examine_head(struct map_builtin *m, const uint8_t *p, size_t n)
+{
+    for (size_t at = 0, k; at < n && m->head.room; at += k + 1) {
+        k = format_first(&m->format, p + at, n - at);
+        count_line(&m->head, bytes_of(p + at, MIN(k, m->head.room)));
+        m->head.room -= MIN(k + 1, m->head.room);
+    }
+}
+
+/* Any log may have some garbage, so this is no error. */
 static void check_encoding(struct map_builtin *m, const uint8_t *p, size_t n)
 {
     const uint8_t *sample_end = p + MIN(n, ENCODING_SAMPLE), *bad = utf8_skip_valid(p, sample_end);
     gunichar c;
     if (bad == sample_end || utf8_decode(bad, p + n, &c))
         return;
-    m->expects_utf8 = false;
+    m->warned_encoding = true;
     remarks_add(m->remarks, REMARK_WARNING, "encoding",
                 "%s is not all UTF-8, so its letters beyond ASCII may be missed (write for "
                 "example encoding: windows-1252, or confirm with encoding: bytes)",
                 m->path);
 }
 
-/* A progress bar in a log has such CRs, too, so they are not taken for line ends. */
-static void check_line_ends(struct map_builtin *m, const uint8_t *p, size_t n)
+/* The lines of a file without any LF end with CR. In other files a CR may belong to a progress bar.
+ * Returns the new length of the first lines. */
+static size_t convert_returns(const struct map_builtin *m, uint8_t *p, size_t n)
 {
-    m->expects_newlines = false;
-    if (n > 2 && format_first(&m->format, p, n) == n - 1 && memchr(p, '\r', n - 3))
-        remarks_add(m->remarks, REMARK_WARNING, "returns",
-                    "%s seems to end its lines with CR alone, but @grep reads it as one line "
-                    "(write encoding: bytes)",
-                    m->path);
+    if (!m->lacks_newline || format_first(&m->format, p, n) != n - 1 || n < 2 ||
+        !memchr(p, '\r', n - 2))
+        return n;
+    n -= p[n - 2] == '\r';
+    for (uint8_t *at = p; (at = memchr(at, '\r', (size_t)(p + n - at)));)
+        *at = '\n';
+    return n;
 }
 
 int map_builtin_init(struct map_builtin *m, const struct spec *s, struct map_out *out,
@@ -218,6 +257,7 @@ int map_builtin_init(struct map_builtin *m, const struct spec *s, struct map_out
     m->scratch = g_byte_array_new();
     m->folded = g_byte_array_new();
     m->only_ascii = s->old_rules;
+    m->first_stage = !s->stage;
     m->converts_lines = spec_converts_lines(s);
     m->expects_utf8 = !m->only_ascii && !s->table.encoding && format_has_mark(&s->format) &&
                       depends_on_encoding(cmd);
@@ -238,19 +278,34 @@ void map_builtin_finish(struct map_builtin *m)
     *m = (struct map_builtin){0};
 }
 
-void map_builtin_segment(struct map_builtin *m, const char *path)
+void map_builtin_segment(struct map_builtin *m, const char *path, bool at_start)
 {
     m->path = path;
-    m->expects_newlines = m->cmd->builtin == BUILTIN_GREP && m->converts_lines;
+    m->at_start = at_start && m->first_stage;
+    m->lacks_newline = false;
+    m->head = (struct head_lines){m->at_start && m->expects_utf8 ? HEAD_BYTES : 0};
     m->line = 1;
+}
+
+int map_builtin_end_segment(struct map_builtin *m, struct errmsg *msg)
+{
+    const struct head_lines *h = &m->head;
+    if (h->legacy <= h->utf8 || h->legacy * GARBAGE_SHARE < h->all)
+        return 0;
+    return errmsg_set(msg, -ERR_CONFIG,
+                      "%s is not UTF-8, so its letters beyond ASCII would be missed (write for "
+                      "example encoding: windows-1252, or confirm with encoding: bytes)",
+                      m->path);
 }
 
 int map_builtin_feed(struct map_builtin *m, uint8_t *p, size_t n, struct errmsg *msg)
 {
-    if (m->expects_utf8 && n)
+    if (m->at_start && n && m->converts_lines && m->cmd->builtin == BUILTIN_GREP)
+        n = convert_returns(m, p, n);
+    m->at_start &= !n;
+    examine_head(m, p, n);
+    if (m->expects_utf8 && !m->warned_encoding && n)
         check_encoding(m, p, n);
-    if (m->expects_newlines && n)
-        check_line_ends(m, p, n);
     if (m->cmd->builtin == BUILTIN_WORDS)
         return feed_words(m, p, n, msg);
     if (m->cmd->builtin == BUILTIN_GREP)

@@ -34,9 +34,16 @@ struct map_builtin {
     struct map_out *out;
     struct remarks *remarks; /* optional */
     bool only_ascii;         /* other bytes are no characters */
-    bool expects_utf8;       /* other text gets a warning */
+    bool expects_utf8;       /* the result depends on that */
+    bool warned_encoding;
     bool converts_lines;     /* spec_converts_lines */
-    bool expects_newlines;   /* the first lines of the segment are still to be checked for them */
+    bool first_stage;
+    bool at_start;           /* of a file of the job's input: none of its lines has been fed */
+    bool lacks_newline;      /* the caller sets this before it feeds a last line whose end it has added */
+    struct head_lines {
+        size_t room;                /* bytes of the file that are still to be looked at */
+        unsigned all, utf8, legacy; /* the last two have letters beyond ASCII */
+    } head;
     struct matcher matcher;
     struct literals literals; /* of the pattern */
     struct format format;     /* of the input */
@@ -48,6 +55,9 @@ struct map_builtin {
 NODISCARD int map_builtin_init(struct map_builtin *m, const struct spec *s, struct map_out *out,
                                struct errmsg *msg);
 void map_builtin_finish(struct map_builtin *m);
-void map_builtin_segment(struct map_builtin *m, const char *path); /* borrowed */
+/* path is borrowed. at_start: of the file. */
+void map_builtin_segment(struct map_builtin *m, const char *path, bool at_start);
 /* Whole lines. They may be changed in place. */
 NODISCARD int map_builtin_feed(struct map_builtin *m, uint8_t *p, size_t n, struct errmsg *msg);
+/* -ERR_CONFIG: the segment began a file in an encoding other than UTF-8, and the result depends on that. */
+NODISCARD int map_builtin_end_segment(struct map_builtin *m, struct errmsg *msg);

@@ -258,6 +258,7 @@ static int end_text(struct input *in, uint8_t *p, size_t *ret_n)
         in->t->spec->table.syntax)
         return rc;
     in->open_line = false;
+    in->added_mark = true;
     *p = (uint8_t)format_mark(&in->t->format);
     *ret_n = 1;
     return 1;

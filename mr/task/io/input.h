@@ -29,6 +29,7 @@ struct input {
     bool in_shm;               /* the last bytes are there */
     enum compression detected; /* of the next segment, by the worker; or none */
     struct enc file_head; /* the frame TASK_HEAD, from the first input_next to input_read_head */
+    bool added_mark;      /* the last byte was the end that its last line lacked */
     uint8_t *piece;       /* the buffer of input_next */
     struct padding_scan
         beyond; /* of the file after our text; at the end, `other` tells whether a row follows */

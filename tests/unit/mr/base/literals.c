@@ -139,7 +139,7 @@ static char *grep(struct spec_command *c, const char *pattern, const char *text)
     outbuf_init(&lines, memfd_create("grep", MFD_CLOEXEC), KIB(64));
     const struct spec s = {.map = *c};
     T_OK(map_builtin_init(&m, &s, &out, &msg));
-    map_builtin_segment(&m, "/f");
+    map_builtin_segment(&m, "/f", true);
     T_OK(map_builtin_feed(&m, (uint8_t *)copy, (size_t)(second - copy), &msg));
     T_OK(map_builtin_feed(&m, (uint8_t *)second, n - (size_t)(second - copy), &msg));
     replace((char *)lines.p, lines.n, '\0', '0');
