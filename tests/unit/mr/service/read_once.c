@@ -256,6 +256,51 @@ TEST(no_wildcard_enters_the_own_output_but_a_pattern_that_names_it_does)
     rig_end(&g);
 }
 
+#define RUNNING SUM "overwrite: yes\noutput: /in/total\n"
+
+static void replace_input(struct rig *g, const char *text)
+{
+    T_OK(volume_unlink(g->v, ino_of(g, "/in"), "a", &g->who));
+    rig_put(g, "/in/a", text);
+}
+
+TEST(a_running_total_that_only_a_wildcard_reaches_is_not_replaced)
+{
+    static const char *const specs[] = {"input: /in/**\n" RUNNING, "input: /in/**/[ap]*\n" RUNNING,
+                                        "input: /in/** /fixed\n" RUNNING};
+    struct rig g;
+    begin(&g);
+    rig_put(&g, "/fixed", "y\t1\n");
+    rig_put(&g, "/spooled", "x\t100\n");
+    expect_output(&g, specs[0], "x\t1\n");
+    replace_input(&g, "x\t10\n");
+    for (size_t i = 0; i < ARRAY_LEN(specs); i++)
+        expect_refusal(&g, specs[i], "for a running total, add /in/total to input");
+    expect_output(&g, "input: /in/** /in/total\n" RUNNING, "x\t11\n");
+    rig_put(&g, "/in/a", "x\t100\n"); /* in place */
+    expect_refusal(&g, specs[0], "for a running total");
+    T_OK(volume_rename(g.v, FS_ROOT, "spooled", ino_of(&g, "/in"), "a", 0, &g.who));
+    expect_refusal(&g, specs[0], "for a running total");
+    put_link(&g, "/in", "latest", "total/part-00000");
+    expect_refusal(&g, "input: /in\n" RUNNING, "for a running total");
+    rig_end(&g);
+}
+
+TEST(a_total_is_replaced_if_earlier_input_remains_or_the_pattern_does_not_match_it)
+{
+    struct rig g;
+    begin(&g);
+    expect_output(&g, "input: /in/**\n" RUNNING, "x\t1\n");
+    rig_append(&g, "/in/a", "x\t1\n");
+    rig_put(&g, "/in/old/b", "x\t10\n");
+    expect_output(&g, "input: /in/**\n" RUNNING, "x\t12\n");
+    replace_input(&g, "x\t100\n");
+    expect_output(&g, "input: /in/**/a*\n" RUNNING, "x\t100\n");
+    replace_input(&g, "x\t200\n");
+    expect_output(&g, "input: /in/*\n" RUNNING, "x\t200\n");
+    rig_end(&g);
+}
+
 TEST(the_old_rules_pass_and_repeat_what_the_new_ones_do_not)
 {
     struct rig g;
@@ -289,4 +334,6 @@ T_MAIN(T(a_directory_is_refused_if_a_subdirectory_holds_data_that_no_pattern_rea
        T(a_link_is_read_where_its_name_has_a_result_of_its_own),
        T(failed_attempts_of_spark_are_read_only_by_name),
        T(no_wildcard_enters_the_own_output_but_a_pattern_that_names_it_does),
+       T(a_running_total_that_only_a_wildcard_reaches_is_not_replaced),
+       T(a_total_is_replaced_if_earlier_input_remains_or_the_pattern_does_not_match_it),
        T(the_old_rules_pass_and_repeat_what_the_new_ones_do_not))
