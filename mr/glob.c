@@ -202,6 +202,12 @@ static void note_hint(struct walk *w, const struct place *dir, const char *part)
 
 /* --- walking ---------------------------------------------------------------------------------- */
 
+/* A log that is appended to stays the same input. Any other change may have brought new data here, as a rename does. */
+static uint64_t in_place_since(const struct volume_attr *attr)
+{
+    return attr->ctime_ns == attr->mtime_ns && !attr->emptied ? attr->btime_ns : attr->ctime_ns;
+}
+
 static int add_file(struct walk *w, const struct place *p)
 {
     const char *path = p->path;
@@ -209,6 +215,8 @@ static int add_file(struct walk *w, const struct place *p)
     const struct volume_attr *attr = &at->attr;
     w->matched++;
     w->has_data |= attr->size > 0;
+    if (attr->size)
+        w->oldest_ns = MIN(w->oldest_ns, in_place_since(attr));
     if (g_hash_table_contains(w->seen, path))
         return 0;
     int denied = need_access(w, at, path, R_OK);
@@ -294,7 +302,7 @@ static bool leave_out(struct walk *w, const struct place *p)
 static int add_entry(struct walk *w, const struct place *p)
 {
     if (leave_out(w, p))
-        return 0;
+        return S_ISREG(p->at.attr.mode) ? glob_note_result(w, p) : 0;
     if (S_ISREG(p->at.attr.mode))
         return add_file(w, p);
     skip(w, g_strdup(p->path), S_ISDIR(p->at.attr.mode) ? GLOB_SKIP_DIRECTORY : GLOB_SKIP_SPECIAL);
@@ -403,7 +411,9 @@ static bool is_refused_job(const struct walk *w, const struct place *dir)
 static int look_into(struct walk *w, const struct place *dir)
 {
     int rc = 0;
-    if (leave_out(w, dir) || is_refused_job(w, dir))
+    if (leave_out(w, dir))
+        return glob_note_result(w, dir);
+    if (is_refused_job(w, dir))
         return 0;
     w->in_output = dir->in_output || dir->into_output || is_output(w, &dir->at);
     w->origin = (struct origin){dir->at.attr.ino, MIN(dir->origin.way, WAY_BELOW_LINK)};
@@ -454,6 +464,8 @@ static int expand(struct walk *w, const char *pattern, const struct volume_attr 
     w->pattern = pattern;
     w->stars = strchr(pattern, '*') != NULL;
     w->matched = 0;
+    w->result_ns = 0;
+    w->oldest_ns = UINT64_MAX;
     w->has_data = w->in_output = w->unnamed = w->skipped_own = false;
     w->origin = (struct origin){0};
     g_free(TAKE(w->hint));
@@ -486,6 +498,8 @@ static int expand_all(struct walk *w, const struct glob_request *q, uint64_t *re
         rc = expand(w, q->patterns->pdata[i], &root);
         if (rc < 0)
             return rc;
+        if (w->result_ns && w->oldest_ns > w->result_ns)
+            w->forgetful = w->pattern;
         if (i == 0)
             w->of_first = w->out->len;
         if (q->all_empty) {
@@ -502,7 +516,7 @@ static int expand_all(struct walk *w, const struct glob_request *q, uint64_t *re
             unread = TAKE(w->deeper);
         }
     }
-    return unread ? -ERR_CONFIG : glob_check_subdirectories(w);
+    return unread ? -ERR_CONFIG : glob_check_unread(w);
 }
 
 static void count_skipped(const struct walk *w, uint64_t counts[GLOB_SKIPS])
@@ -532,7 +546,8 @@ struct glob_rules glob_rules_of(const struct spec *s, bool again)
     return (struct glob_rules){.passes_subdirectories = again,
                                .passes_broken_links = again || s->skip_bad,
                                .reads_aliases = has_result_for_each_name(s),
-                               .joins = s->reduce.builtin == BUILTIN_JOIN};
+                               .joins = s->reduce.builtin == BUILTIN_JOIN,
+                               .may_accumulate = !again && !s->incremental && !s->each};
 }
 
 int glob_list(const struct glob_request *q, struct glob_listing *ret, struct errmsg *msg)

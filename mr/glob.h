@@ -64,6 +64,7 @@ struct glob_rules {
     bool passes_broken_links;
     bool reads_aliases; /* each name of a file has a result of its own */
     bool joins;         /* the first pattern and the others may have the same file */
+    bool may_accumulate; /* its result could be meant as input of the next run */
 };
 
 /* again: it is an update or a resume, before which people move finished files away. */
@@ -101,7 +102,7 @@ struct glob_listing {
 };
 
 /* -ERR_CONFIG with a text that names the pattern or the path: it matches nothing, permission is
- * denied, a link is broken or leads out of the file system, a subdirectory would stay unread.
+ * denied, a link is broken or leads out of the file system, a subdirectory or a running total would stay unread.
  * -ERR_TOO_BIG, with a text, too: it takes longer than time_ms. Other errors are the volume's. */
 NODISCARD int glob_list(const struct glob_request *q, struct glob_listing *ret, struct errmsg *msg);
 void glob_listing_finish(struct glob_listing *l);

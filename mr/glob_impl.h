@@ -42,9 +42,12 @@ struct walk {
     size_t bytes; /* of the paths that are held */
     struct errmsg *msg;
     const struct glob_request *q;
-    fs_ino output;      /* 0: it is not there */
-    uint64_t of_output; /* files that were found there */
+    fs_ino output;         /* 0: it is not there */
+    uint64_t of_output;    /* files that were found there */
+    const char *forgetful; /* a pattern that leaves out the result, and has only newer files */
     /* Of one pattern: */
+    uint64_t result_ns;   /* when the result that it leaves out was made; 0: there is none */
+    uint64_t oldest_ns;   /* since when the oldest of its files has been in place */
     bool in_output;       /* the directory that is being looked into */
     struct origin origin; /* these two are for its entries */
     bool unnamed;
@@ -113,5 +116,7 @@ int glob_matches_markers(struct walk *w);
  * them, and the further names that stay. */
 void glob_settle_repeats(struct walk *w, uint64_t counts[GLOB_SKIPS]);
 
-/* glob_unread.c. After all patterns: -ERR_CONFIG if one of w->subdirectories holds data that they have left out. */
-NODISCARD int glob_check_subdirectories(struct walk *w);
+/* glob_unread.c. For a place that is left out as the job's own: sets w->result_ns if the pattern matches data there. */
+NODISCARD int glob_note_result(struct walk *w, const struct place *own);
+/* After all patterns: -ERR_CONFIG if they have left out what may be a running total, or data in w->subdirectories. */
+NODISCARD int glob_check_unread(struct walk *w);

@@ -1,14 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
+ * Refuses an input that leaves out data which the user may have meant.
+ *
  * A directory that is an input means only the files in it. Whoever has moved some into a subdirectory would get a part
  * of the result and take it for the whole, so this looks for data there. It stops at the first file that has any.
  */
 #include "mr/glob_impl.h"
 
 #include <errno.h>
+#include <fnmatch.h>
 #include <unistd.h>
 
 #define DEPTH_MAX 32 /* what lies deeper is taken for data */
+
+/* --- subdirectories --------------------------------------------------------------------------- */
 
 /* A directory that is being searched. */
 struct probe {
@@ -97,9 +102,61 @@ static int refuse(struct walk *w, const struct place *sub)
         sub->origin.way == WAY_LINK ? INT_MAX : n, sub->path);
 }
 
-int glob_check_subdirectories(struct walk *w)
+/* --- running totals --------------------------------------------------------------------------- */
+
+struct result_probe {
+    struct walk *w;
+    const char *names; /* what the pattern matches there */
+    bool deep;         /* it goes on into subdirectories */
+};
+
+static bool look_at_result(void *probe, const char *name, const struct volume_location *at)
+{
+    const struct result_probe *p = probe;
+    const bool has_data = S_ISDIR(at->attr.mode) ? p->deep && at->attr.entries : at->attr.size > 0;
+    const bool found = has_data && fnmatch(p->names, name, FNM_PERIOD) == 0;
+    if (found)
+        p->w->result_ns = at->attr.btime_ns;
+    return !found && !is_late(p->w);
+}
+
+int glob_note_result(struct walk *w, const struct place *own)
+{
+    if (!w->q->rules.may_accumulate || w->result_ns || own->at.attr.ino == w->q->job_dir)
+        return 0;
+    if (S_ISREG(own->at.attr.mode)) {
+        w->result_ns = own->at.attr.size ? own->at.attr.btime_ns : 0;
+        return 0;
+    }
+    struct result_probe p = {w, NULL, own->n > 1};
+    for (unsigned i = 0; i < own->n; i++) {
+        if (own->states[i] + 1u == w->n_parts)
+            p.names = w->parts[own->states[i]];
+        else if (own->states[i] == w->n_parts && !w->stars)
+            p.names = "*";
+    }
+    const int no = p.names ? location_list(w->v, &own->at, w->who, look_at_result, &p) : 0;
+    return no < 0 && !is_gone(no) ? glob_fail(w, -no, own->path) : 0;
+}
+
+/* While files remain from which the result was made, reading it would count them twice. Once all are gone, it may be
+ * the only copy of their sum, and only the user knows whether it is to be continued or replaced. */
+static int refuse_to_forget(struct walk *w)
+{
+    return errmsg_set(w->msg, -ERR_CONFIG,
+                      "input: %s leaves out the job's own output, and all its files are newer than "
+                      "that (for a running total, add %s to input; otherwise remove it first, or "
+                      "put it where the pattern does not match)",
+                      w->forgetful, w->q->output);
+}
+
+/* --- both ------------------------------------------------------------------------------------- */
+
+int glob_check_unread(struct walk *w)
 {
     g_autoptr(GHashTable) inputs = NULL;
+    if (w->forgetful && !w->of_output)
+        return refuse_to_forget(w);
     for (guint i = 0; i < w->subdirectories->len; i++) {
         const struct place *sub = w->subdirectories->pdata[i];
         const int found = holds_data((struct probe){w, &inputs, sub->path}, &sub->at);
