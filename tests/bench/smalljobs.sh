@@ -3,10 +3,10 @@
 # smalljobs.sh - what a job and its tasks cost by themselves: a job over one line, and a command over many
 # small files beside xargs. Prints, asserts nothing but that the results are the same.
 #
-#   sh tests/bench/smalljobs.sh [FILES] [ROUNDS]     default 1000 3; an embedded store of one replica
+#   sh tests/bench/smalljobs.sh [FILES] [ROUNDS]     default 1000 3; one replica; CONFINED=1: see job_mount
 . "$(dirname "$0")/../lib/bench.sh"
 files=${1:-1000} rounds=${2:-3}
-embedded_mount mnt || fail "mount"
+job_mount mnt || fail "mount"
 mkdir in mnt/in
 seq "$((files * 2))" | split -l 2 -a 5 -d - in/f
 echo "the cat and the dog" >mnt/line

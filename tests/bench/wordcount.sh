@@ -3,7 +3,7 @@
 # wordcount.sh - a word count as a job on raftfs, beside the tools one would use without it, over the
 # same text. Prints, asserts nothing but that the results are the same.
 #
-#   sh tests/bench/wordcount.sh [MIB] [ROUNDS]     default 200 3; an embedded store of one replica
+#   sh tests/bench/wordcount.sh [MIB] [ROUNDS]     default 200 3; one replica; CONFINED=1: see job_mount
 #
 # Shell tools read the text from a local disk.
 . "$(dirname "$0")/../lib/bench.sh"
@@ -11,7 +11,7 @@ mib=${1:-200} rounds=${2:-3}
 gentext "$mib" >text || skip "gentext: see above; Debian has word lists, e.g. wamerican"
 LC_ALL=C
 export LC_ALL
-embedded_mount mnt || fail "mount"
+job_mount mnt || fail "mount"
 cp text mnt/text || fail "copy"
 cp "$bin/tests/bench/libwords.so" mnt/words.so || fail "copy"
 

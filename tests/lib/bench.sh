@@ -10,6 +10,7 @@
 #   now | since BEGIN          seconds, with their fraction
 #   quotient A B               of two expressions, with two decimals
 #   elections | slow_verdicts  how often the nodes have logged that they lead, or that a disk or link is slow
+#   job_mount DIR              mounts a private store, or with CONFINED=1 a cluster of one node, which confines commands
 #   system_select KIND[@DIR]   sets $kind, and $build to that build directory or ours
 #   sample ROW VALUE [more]    adds a figure of $system to the file $SAMPLES, for compare.sh; less is better, or else more
 
@@ -28,6 +29,10 @@ median() { sort -g | awk '{ v[NR] = $1 } END { if (NR) print v[int((NR + 1) / 2)
 quotient() { awk "BEGIN { printf \"%.2f\", ($1) / ($2) }"; }
 elections() { cat n?.log 2>/dev/null | grep -c ' lead gid='; }
 slow_verdicts() { cat n?.log 2>/dev/null | grep -c ' slow part='; }
+job_mount() {
+    [ -z "${CONFINED:-}" ] || { cluster_start 1 && await_level cluster && cluster_mount "$1"; return; }
+    embedded_mount "$1"
+}
 sample() { printf '%s\t%s\t%s\t%s\n' "$1" "${system:?}" "$2" "${3:-less}" >>"${SAMPLES:-/dev/null}"; }
 
 # shellcheck disable=SC2034 # for the caller
