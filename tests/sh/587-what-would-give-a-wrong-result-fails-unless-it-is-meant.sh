@@ -91,7 +91,7 @@ fails_with 'the comment # MR_INPUT' 'input: /a.tar' 'map: grep -a found'
 fails_with 'the comment # MR_INPUT' 'input: /a.tar' 'map: grep -a found' 'mode: check'
 fails_with 'the comment # MR_INPUT' 'input: /a.tar.gz' 'map: grep -a found'
 gzip -k log || fail "gzip"
-gives 'found found found' 'input: /a.tar' 'input: /a.tar.gz' 'input: /log.gz' 'map: grep -a found # MR_INPUT'
+gives 'found found found' 'input: /a.tar /a.tar.gz /log.gz' 'map: grep -a found # MR_INPUT'
 gives found 'input: /a.tar' 'split: file' 'map: grep -a found'
 gives found 'input: /a.tar.gz' 'split: file' 'map: zcat | grep -a found'
 
