@@ -57,6 +57,14 @@ gives '10 20 30' "$csv" 'map: env cut -d, -f2'
 printf 'city,amount,b,a\nRome,40,2,1\n' >t/4
 fails_with '"b" is column 3 here, but column 4 in /t/2' "$csv" 'map: cut -d, -f3'
 
+say "an added column moves between two tasks, in files that are not sampled"
+files && for n in $(seq 10 49); do printf 'city,amount\nRome,1\n' >"t/$n"; done
+printf 'city,amount,a,b,b\nRome,1,2,3,3\n' >t/11 && printf 'city,amount,c,a\nRome,1,4,2\n' >t/48
+fails_with '"a" is column 4 here, but column 3 in /t/11' "$csv" 'split: file' 'map: cut -d, -f3'
+run "$csv" 'split: file' 'map: cut -d, -f2' >out 2>err || fail "$(cat err)"
+run "$csv" 'map: cut -d, -f3 # MR_HEADER' >out 2>err || fail "$(cat err)"
+rm t/48 && run "$csv" 'map: cat' >out 2>err || fail "$(cat err)"
+
 say "a file has no header"
 files 'city,amount\nRome,10\n' 'Bonn,20\nNice,30\n'
 fails_with '/t/2 seems to begin with a row' "$csv" 'map: cut -d, -f2'

@@ -210,6 +210,17 @@ TEST(an_update_in_which_a_column_has_moved_keeps_the_last_result)
     rig_end(&g);
 }
 
+TEST(an_update_finds_that_an_added_column_has_moved)
+{
+    begin("a,b\n1,10\n", "a,b,x\n2,20,7\n", "");
+    T_OK(rig_submit(&g, "x", "input: /t\n" CSV "every: 100ms\nmap: cut -d, -f3\n"));
+    assert_string_equal(rig_wait(&g, "x"), "kept");
+    rig_append(&g, "/t/c", "a,b,y,x\n3,30,0,8\n");
+    T_EVENTUALLY(strstr(rig_cat(&g, "x", "status"), "the last update failed"));
+    T_CONTAINS(rig_cat(&g, "x", "error"), "\"x\" is column 4 here, but column 3 in /t/b");
+    rig_end(&g);
+}
+
 TEST(under_the_old_rules_an_objection_is_only_a_warning)
 {
     begin("a,b,c\n", "c,a,b\n3\n3,1\n3,1,2,4\n# end\n", "");
