@@ -84,10 +84,16 @@ static int refuse_row(const struct table_reader *r, const struct other *o, struc
                         look_like_data(r->names) ? o->path : r->path);
 }
 
+/* A single empty name stands for unknown ones. */
+static bool are_known(char *const *names)
+{
+    return names && (*names[0] || names[1]);
+}
+
 static int check_against(struct table_reader *r, char *const *names, const char *path,
                          struct errmsg *msg)
 {
-    if (!names || (!*names[0] && !names[1])) /* a single empty name stands for unknown ones */
+    if (!are_known(names))
         return 0;
     const struct other o = {names, g_strv_length((char **)(uintptr_t)names), path};
     const struct comparison c = compare(r, &o);
@@ -99,12 +105,37 @@ static int check_against(struct table_reader *r, char *const *names, const char 
     return is_row && !map_follows_headers(r) ? refuse_row(r, &o, msg) : 0;
 }
 
+/* Columns that the first file lacks may move between any two files, so all tasks compare their places. Renamed
+ * ones are left out: a name for each file would fill the map. */
+static int map_added(struct table_reader *r, struct errmsg *msg)
+{
+    const unsigned first_width = r->side_width, last_read = r->options->last_read;
+    if (r->options->old_rules || r->width <= first_width || last_read <= first_width ||
+        map_follows_headers(r))
+        return 0;
+    g_autoptr(GHashTable) seen = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    g_autoptr(GHashTable) twice = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    for (unsigned i = 0; i < r->width; i++)
+        if (!g_hash_table_add(seen, g_ascii_strdown(r->names[i], -1)))
+            g_hash_table_add(twice, g_ascii_strdown(r->names[i], -1));
+    int rc = 0;
+    for (unsigned i = first_width; i < r->width && rc == 0; i++) {
+        g_autofree char *name = g_ascii_strdown(r->names[i], -1);
+        const struct column_place p = {
+            bytes_str(r->names[i]), bytes_str(r->path), r->line, i, r->side, i < last_read};
+        rc = g_hash_table_contains(twice, name) ? 0 : column_map_add(&r->columns, &p, msg);
+    }
+    return rc;
+}
+
 int column_names_check(struct table_reader *r, struct errmsg *msg)
 {
     struct earlier_header *e = &r->earlier[r->side];
     int rc = r->options->one_order ? check_against(r, r->expected, "the first file", msg) : 0;
     if (rc == 0)
         rc = check_against(r, e->names, e->path, msg);
+    if (rc == 0 && r->options->one_order && are_known(r->expected))
+        rc = map_added(r, msg);
     if (rc == 0 && !e->names)
         *e = (struct earlier_header){g_strdupv(r->names), g_strdup(r->path)};
     return rc;

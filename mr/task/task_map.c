@@ -507,7 +507,7 @@ static int map_complete(struct map *m)
     task_counter("raftfs\tmap-input-bytes", m->bytes_in + m->table.bytes_in);
     if (m->table.reader)
         map_table_count(&m->table);
-    if (t->spec->table.by_position)
+    if (m->table.reader)
         task_send_pieces(TASK_COLUMNS, table_column_map(m->table.reader));
     if (t->skipped)
         task_counter(TASK_SKIPPED_COUNTER, t->skipped);
