@@ -2,6 +2,7 @@
 /* Jobs that are submitted at level 10, and live to see level 11. */
 #include "mr/service/coord/adopt_rules.h"
 
+#include "cluster/base/clock.h"
 #include "mr/jobs/old_runs.h"
 #include "mr/rules.h"
 #include "mr/work_dir.h"
@@ -114,15 +115,46 @@ TEST(an_incremental_job_repeats_no_item)
     end();
 }
 
-TEST(an_incremental_job_of_items_repeats_only_its_reduce)
+/* An upgrade restarts each node, which loses its map output. */
+TEST(an_incremental_job_of_items_does_not_run_them_for_its_reduce)
 {
-    const char *first =
-        begin_incremental(KEEP "each: file\nmap: " STAMPED "reduce: cat; echo $MR_ATTEMPT\n");
+    const char *first = begin_incremental(KEEP "each: file\nmap: " STAMPED "reduce: cat\n");
+    rig_stop(&b.g, 1);
+    fake_level(b.g.cluster, LEVEL_11);
+    rig_start(&b.g, 1);
+    rig_lead(&b.g, 1);
+    T_EVENTUALLY(load().rec.new_rules);
+    const uint64_t adopted_ns = clock_wall_ns();
+    uint64_t verified_ns;
+    const struct coord_job j = load();
+    T_EVENTUALLY(state_verified(&st, &arena, j.name, &j.rec, &verified_ns) == 0 &&
+                 verified_ns > adopted_ns);
+    assert_string_equal(rig_output(&b.g, "x"), first);
+    end();
+}
+
+TEST(the_next_update_of_a_job_of_items_runs_all_reduces)
+{
+    begin_incremental(KEEP "each: file\nmap: cat $1\nreduce: sed s/.*/$MR_ATTEMPT/\nreduces: 8\n");
+    fake_level(b.g.cluster, LEVEL_11);
+    T_EVENTUALLY(load().rec.new_rules);
+    batch_save(&b, "c", "c\n");
+    await_update();
+    assert_string_equal(rig_output(&b.g, "x"), "2\n2\n2\n");
+    assert_int_equal(rig_counter(&b.g, "x", "update-maps"), 1);
+    end();
+}
+
+TEST(a_line_that_names_the_separator_does_not_remain_the_header)
+{
+    begin();
+    batch_save(&b, "a", "sep=,\nx,y\n1,2\n");
+    batch_save(&b, "b", "sep=,\ny,x\n4,3\n");
+    submit(KEEP "header: yes\nsep: ,\nmap: cut -d, -f1\n");
+    assert_string_equal(rig_wait(&b.g, "x"), "kept");
     fake_level(b.g.cluster, LEVEL_11);
     await_update();
-    g_autoptr(GString) want = g_string_new(first);
-    want->str[want->len - 2] = '2';
-    assert_string_equal(rig_output(&b.g, "x"), want->str);
+    assert_string_equal(rig_sorted(rig_output(&b.g, "x")), "1\n3\n");
     end();
 }
 
