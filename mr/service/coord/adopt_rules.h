@@ -4,7 +4,7 @@
  *
  * - A run that has not begun has nothing to discard.
  * - A job of items keeps the finished ones, in a resume and in an update, because their side effects must not repeat.
- *   For the same reason it keeps its partitions. Only its reduces run again.
+ *   For the same reason it keeps its partitions, and begins no update. The next one runs all its reduces.
  * - Any other incremental job does all its work again. Its result stays until the next replaces it.
  * - All other runs end under the old rules.
  *
