@@ -202,6 +202,52 @@ TEST(a_compressed_file_replaces_its_original_only_if_it_has_its_contents)
     rig_end(&b.g);
 }
 
+TEST(a_compressed_copy_may_have_any_name)
+{
+    g_autofree char *first = large_text('1'), *second = large_text('2');
+    begin();
+    batch_save(&b, "a", "one\n");
+    batch_save(&b, "b", first);
+    batch_save(&b, "c", "");
+    run();
+    batch_save(&b, "a", NULL);
+    batch_save(&b, "b", NULL);
+    batch_save(&b, "c", NULL);
+    save_compressed("/in/d.gz", "one\n");
+    save_compressed("/in/e.gz", second);
+    save_compressed("/in/f.gz", "");
+    resume("b x\nc\nd.gz one\ne.gz x\nf.gz\n");
+    save_compressed("/in/c.gz", first);
+    resume("c\nc.gz x\nd.gz one\ne.gz x\nf.gz\n");
+    rig_end(&b.g);
+}
+
+TEST(other_jobs_of_the_user_are_planned_while_a_resume_compares)
+{
+    begin_with_a();
+    struct mr_service_options *o = &b.g.node[1]->o;
+    const char *task = o->task_path;
+    g_autofree char *slow = g_build_filename(b.dir, "slow-task", NULL);
+    g_autofree char *script = g_strdup_printf(
+        "#!/bin/sh\nD=%s\n"
+        "while [ $1 = digest ] && [ -e $D/hold ]; do echo x >>$D/runs; sleep 0.05; done\n"
+        "exec %s \"$@\"\n",
+        b.dir, task);
+    assert_true(g_file_set_contents_full(slow, script, -1, 0, 0755, NULL));
+    o->task_path = g_strdup(slow);
+    batch_flag(&b, "hold", true);
+    batch_save(&b, "a", NULL);
+    save_compressed("/in/a.gz", "one\n");
+    T_OK(rig_ctl(&b.g, "x", "resume"));
+    T_EVENTUALLY(*batch_peek_runs(&b));
+    T_OK(rig_submit(&b.g, "y", "input: /in/z\nmap: @words\n"));
+    assert_string_equal(rig_wait(&b.g, "y"), "done");
+    batch_flag(&b, "hold", false);
+    assert_string_equal(rig_wait(&b.g, "x"), "done");
+    rig_end(&b.g);
+    g_free((char *)(uintptr_t)task);
+}
+
 TEST(a_file_that_expands_without_end_is_read_only_to_the_known_size)
 {
     g_autofree char *text = g_strnfill(MIB(64), '\n');
