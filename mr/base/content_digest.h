@@ -36,6 +36,6 @@ struct digest_request {
 };
 
 struct digest_answer {
-    uint64_t valid; /* 0: it expands to more, is damaged, or has another format */
-    struct content_digest digest;
+    uint64_t valid;               /* 0: it expands to more, is damaged, or has another format */
+    struct content_digest digest; /* of what was decompressed */
 };

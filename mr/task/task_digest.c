@@ -27,9 +27,9 @@ int task_digest(struct errmsg *msg)
     struct decompressor *u = decompressor_create(&(struct decompress_source){
         (enum compression)q.compression, "the file", .next = read_more, .ctx = in});
     size_t n;
-    int rc;
-    while ((rc = decompressor_read(u, out, sizeof out, &n, msg)) > 0 &&
-           n <= q.size_max - answer.digest.size)
+    int rc = 1;
+    while (answer.digest.size <= q.size_max &&
+           (rc = decompressor_read(u, out, sizeof out, &n, msg)) > 0)
         content_digest_add(&answer.digest, bytes_of(out, n));
     decompressor_destroy(u);
     if (rc < 0 && rc != -ERR_CORRUPT && rc != -ERR_FORMAT)

@@ -20,7 +20,8 @@ struct comparison {
     const struct input_survey *survey;
     const GPtrArray *gone;
     const struct listed_file **copies;
-    GHashTable *heads; /* of the files that are gone */
+    GHashTable *heads;   /* of the files that are gone */
+    GHashTable *by_head; /* the largest of those that were not compressed, by content_digest.head */
     GArray *candidates;
     struct arena arena;
 };
@@ -55,6 +56,13 @@ static struct bytes *key_of(struct comparison *x, struct bytes b)
 
 /* --- reading ---------------------------------------------------------------------------------- */
 
+static void note_largest(GHashTable *largest, void *key, struct finished_file *f)
+{
+    const struct finished_file *other = g_hash_table_lookup(largest, key);
+    if (!other || other->input.size < f->input.size)
+        g_hash_table_insert(largest, key, f);
+}
+
 static void find_candidates(struct comparison *x, const GPtrArray *fresh)
 {
     g_autoptr(GHashTable) sizes = g_hash_table_new(g_int64_hash, g_int64_equal);
@@ -63,10 +71,9 @@ static void find_candidates(struct comparison *x, const GPtrArray *fresh)
         struct finished_file *f = x->gone->pdata[i];
         if (!f->entry.has_digest)
             continue;
-        struct bytes *name = key_of(x, name_of(f->input.path));
-        const struct finished_file *other = g_hash_table_lookup(largest, name);
-        if (!other || other->input.size < f->input.size)
-            g_hash_table_insert(largest, name, f);
+        note_largest(largest, key_of(x, name_of(f->input.path)), f);
+        if (f->input.size && !is_compressed(f->input.path))
+            note_largest(x->by_head, &f->entry.digest.head, f);
         g_hash_table_add(sizes, &f->input.size);
         g_hash_table_add(x->heads, &f->entry.digest);
     }
@@ -90,6 +97,19 @@ static bool is_rewritten(const struct comparison *x, const struct candidate *k)
             content_digest_equal(&before->entry.digest, &k->digest[FORM_PLAIN]));
 }
 
+/* Its head shows whether it may be a larger file under another name, as after `mv a b; gzip b`. */
+static int expand(const struct comparison *x, struct candidate *k)
+{
+    struct content_digest *d = &k->digest[FORM_EXPANDED];
+    const uint64_t size = MAX(k->namesake ? k->namesake->input.size : 0, CONTENT_HEAD_BYTES);
+    int rc = file_digest_expanded(x->reader, k->listed->file, size, d);
+    const struct finished_file *like = rc == 0 ? g_hash_table_lookup(x->by_head, &d->head) : NULL;
+    if (like && like->input.size > size)
+        rc = file_digest_expanded(x->reader, k->listed->file, like->input.size, d);
+    k->has_digest[FORM_EXPANDED] = rc > 0;
+    return rc == -ERR_FAILED && !k->namesake ? 0 : rc;
+}
+
 static int read_candidate(void *comparison, size_t i)
 {
     const struct comparison *x = comparison;
@@ -98,10 +118,9 @@ static int read_candidate(void *comparison, size_t i)
     int rc = k->has_size ? file_digest_plain(x->reader, f, x->heads, &k->digest[FORM_PLAIN]) : 0;
     k->has_digest[FORM_PLAIN] = rc > 0;
     k->taken = is_rewritten(x, k);
-    if (rc >= 0 && k->namesake && !k->taken) {
-        rc = file_digest_expanded(x->reader, f, k->namesake->input.size, &k->digest[FORM_EXPANDED]);
-        k->has_digest[FORM_EXPANDED] = rc > 0;
-    }
+    if (rc >= 0 && !k->taken &&
+        (k->namesake || (g_hash_table_size(x->by_head) && is_compressed(k->listed->input.path))))
+        rc = expand(x, k);
     k->error = MIN(rc, 0);
     return k->error;
 }
@@ -228,7 +247,8 @@ int copies_find(const struct digest_reader *r, const struct input_survey *s, con
 {
     g_autoptr(GHashTable) heads = file_digest_heads_create();
     g_autoptr(GArray) candidates = g_array_new(FALSE, FALSE, sizeof(struct candidate));
-    struct comparison x = {r, s, gone, ret, heads, candidates};
+    g_autoptr(GHashTable) by_head = g_hash_table_new(g_int64_hash, g_int64_equal);
+    struct comparison x = {r, s, gone, ret, heads, by_head, candidates};
     for (guint i = 0; i < gone->len; i++)
         ret[i] = NULL;
     find_candidates(&x, fresh);

@@ -180,8 +180,7 @@ static int receive_answer(struct process *p, struct content_digest *ret)
         return rc;
     if (recv(p->socket, &answer, sizeof answer, MSG_DONTWAIT) != sizeof answer)
         return -ERR_FAILED;
-    if (answer.valid)
-        *ret = answer.digest;
+    *ret = answer.digest;
     return answer.valid != 0;
 }
 

@@ -25,6 +25,6 @@ GHashTable *file_digest_heads_create(void);
 NODISCARD int file_digest_plain(const struct digest_reader *r, const struct glob_file *f,
                                 GHashTable *heads, struct content_digest *ret);
 /* Of what the file expands to, by the suffix of its name; it stops beyond size_max. raftfs-task does that.
- * -ERR_FAILED: it gave no answer. */
+ * If it returns 0 for that reason, *ret is of more than size_max bytes. -ERR_FAILED: it gave no answer. */
 NODISCARD int file_digest_expanded(const struct digest_reader *r, const struct glob_file *f,
                                    uint64_t size_max, struct content_digest *ret);
