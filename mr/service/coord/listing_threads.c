@@ -45,6 +45,7 @@ struct search {
     struct bytes before_snapshot; /* the spec's text, if a search in a snapshot may follow */
     bool incomplete;              /* it may have missed inputs */
     uint64_t compares_since;      /* started_ns of a job whose resume compares contents; or 0 */
+    _Atomic bool comparing;       /* it has listed the files, and now compares them */
     const char *program;          /* raftfs-task */
     struct successors copies;
     struct source base;
@@ -111,6 +112,7 @@ static int find_files(struct search *x)
 static int find_copies(struct search *x)
 {
     struct state st;
+    x->comparing = true;
     const int rc = state_init(&st, x->door->client, &x->cancel);
     st.patience_ms = x->patience_ms;
     const struct batch_run run = {&st, &x->arena, bytes_str(x->name), x->epoch};
@@ -239,6 +241,11 @@ void search_end(void *search)
     search_free(x);
 }
 
+static bool compares_contents(const struct coord_job *j)
+{
+    return carry_over_applies(j) && !j->spec->old_rules;
+}
+
 /* Begins a search, with copies of all that it needs from the turn's arena. live: the search that
  * it follows in a snapshot, or NULL. Returns NULL if there is no thread or descriptor for it now. */
 static struct search *search_begin(struct coord *c, const struct coord_job *j,
@@ -270,7 +277,7 @@ static struct search *search_begin(struct coord *c, const struct coord_job *j,
     x->rules = glob_rules_of(j->spec, x->update || (j->rec.resumed && j->rec.started_ns));
     x->some_empty = incremental_replaces(j);
     x->all_empty = carry_over_applies(j);
-    x->compares_since = carry_over_applies(j) && !j->spec->old_rules ? j->rec.started_ns : 0;
+    x->compares_since = compares_contents(j) ? j->rec.started_ns : 0;
     x->program = c->s->o.task_path;
     successors_init(&x->copies);
     x->result.copies = &x->copies;
@@ -296,7 +303,7 @@ static struct search *search_begin(struct coord *c, const struct coord_job *j,
 }
 
 /* The search for this job; NULL: there is none. *ret_busy: none may begin, for the user has another
- * one, or all places are taken. */
+ * one, or all places are taken. A comparison may take long, so it delays only other resumes. */
 static struct search *search_find(struct coord *c, const struct coord_job *j, bool *ret_busy)
 {
     unsigned running = 0, his = 0;
@@ -304,8 +311,10 @@ static struct search *search_find(struct coord *c, const struct coord_job *j, bo
         struct search *x = c->searches->pdata[i];
         if (x->epoch == j->rec.epoch && bytes_eq(bytes_str(x->name), j->name))
             return x;
-        running += !x->heard;
-        his += !x->heard && x->uid == j->rec.uid;
+        if (x->heard || (x->comparing && !compares_contents(j)))
+            continue;
+        running++;
+        his += x->uid == j->rec.uid;
     }
     *ret_busy = his || running >= SEARCHES_MAX;
     return NULL;

@@ -3,8 +3,8 @@
  * listing_threads.h - expands the input patterns of queued jobs in the background, so that slow
  * patterns and many files delay only the jobs of their own user.
  *
- * Each user has at most one search at a time, in a thread of its own. Called by the
- * coordinator's thread.
+ * Each user has at most one search at a time, in a thread of its own, and besides it one that has gone on to
+ * compare contents (copies.h). Called by the coordinator's thread.
  */
 #pragma once
 
@@ -20,8 +20,8 @@ struct search_result {
     uint64_t began_ns; /* the result reflects all earlier writes */
     int rc;            /* as of listing_take */
     struct errmsg msg;
-    GArray *files;             /* of struct glob_file */
-    struct split_record *side; /* side_inputs.h */
+    GArray *files;                   /* of struct glob_file */
+    struct split_record *side;       /* side_inputs.h */
     const struct successors *copies; /* in a resume, as of carry_over_find_copies */
     uint64_t skipped[GLOB_SKIPS];
     struct volume *volume;         /* the base volume of the files (mr/source.h) */
