@@ -30,7 +30,8 @@
  *                                  a piece of a journal of items (mr/journal_rows.h)
  *     's' name 0 epoch(be64) 'K' 0(be32) try(be32) n(be32)
  *                                  a piece of the items that a resume carries over
- *                                  (mr/service/coord/carry_over.h)
+ *                                  (mr/service/coord/carry_over.h); with try UINT32_MAX, of the
+ *                                  new names of moved inputs (mr/service/coord/successors.h)
  *     's' name 0 epoch(be64) 'd' 0(be32)       two u64: the job's results at `output` (mr/resume.h)
  *     's' name 0 0(be64) 'e' 0(be32)           the newest refusal after a run has ended: u64 epoch,
  *                                              submitted_ns and ended_ns of that run, then the reason
