@@ -251,6 +251,51 @@ TEST_WITH(an_answer_is_no_failure, set_up, NULL)
         expect_as_plain(texts[i]);
 }
 
+TEST_WITH(a_function_may_be_defined_later_or_in_another_file, set_up, NULL)
+{
+    expect_as_plain("f() { g | sort; echo $?; }; g() { grep none; }; f");
+    expect_as_plain("f() { cat | g; echo $?; }; g() { exec sort; }; f");
+    expect_as_plain("echo 'f() { exec sort; }' >lib; . ./lib; cat | f; echo $?");
+    expect_as_plain("eval 'f() { trap : EXIT; head -n 1; }'; yes | f");
+    expect("", "f() { g || echo failed; }; g() { h; }; h() { bad | wc -c; }; f", 0, "4\nfailed\n",
+           "");
+    expect("", "f() { [ $# = 0 ] || f; bad | cat; }; f a", 3, "part", "bad");
+}
+
+TEST_WITH(the_shell_keeps_its_rules_for_loops_input_and_pipefail, set_up, NULL)
+{
+    expect_as_plain("for i in 1 2; do cat in | { [ $i = 1 ] && continue; cat; }; done | cat");
+    expect_as_plain("f() { for i in 1; do cat | while read l; do echo $l; break 2; done; done; }; f");
+    expect_as_plain("f() { for i in 1; do cat | while read l; do echo $l; continue 2; done; done; }; f");
+    expect_as_plain("cat | sort & wait");
+    expect_as_plain("set -o pipefail; grep none | sort; echo $?");
+    expect_as_plain("set -eo pipefail; grep none | sort; echo after");
+}
+
+TEST_WITH(a_failure_that_the_script_expects_or_causes_does_not_count, set_up, NULL)
+{
+    expect_as_plain("cat none in 2>/dev/null | sort; find none in 2> /dev/null | sort");
+    expect_as_plain("sh -c 'echo $$; exec sleep 100' | { read -r p; kill $p; cat; }");
+    expect_as_plain("bad 2>&1 | grep none || true");
+    expect_as_plain("bad | grep none || echo none");
+    expect_as_plain("bad | cmp - in >/dev/null || true_or_not");
+    expect_as_plain("cat | grep none || true; echo $?");
+}
+
+TEST_WITH(ignoring_the_answer_of_grep_does_not_hide_a_failure, set_up, NULL)
+{
+    expect("", "gzip -dc cut | grep none || true", 1, "", "gzip -dc cut");
+    expect("", "n=$(bad | grep -c part) || :; echo $n", 3, NULL, "bad");
+    expect("", "bad | grep none || [ $? = 1 ]", 3, "", "bad");
+}
+
+TEST_WITH(a_missing_command_counts_also_where_the_guard_cannot_work, set_up, NULL)
+{
+    expect("", "no-such | cat; echo ${PIPESTATUS:-}", 127, "", "");
+    expect("", "exec 3>a 4>a 5>a 6>a 7>a 8>a 9>a; no-such | cat", 127, "", "");
+    expect("", "bad | sed 's/c/3/;s/d/4/;s/e/5/;s/f/6/;s/g/7/'", 3, "part", "bad");
+}
+
 TEST_WITH(a_script_that_tests_the_status_gets_the_failure_and_no_other_byte, set_up, NULL)
 {
     expect("", "bad | cat || echo \" $?\"", 0, "part 3\n", "");
