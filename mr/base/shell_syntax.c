@@ -9,7 +9,7 @@
 /* What has been parsed is a sequence of pipelines and calls of functions, so a part of the script is a range. */
 struct entry {
     struct shell_pipeline pipeline; /* of a call, only the context */
-    guint body, body_end;           /* of the function that it calls */
+    const struct function *called;
     bool in_argument;               /* in a substitution whose status nothing can test */
 };
 
@@ -25,10 +25,11 @@ struct here_document {
 
 struct parser {
     char *text, *at;
-    bool stopped;
+    bool stopped, calls_are_known;
     unsigned depth;
     GArray *entries;
     GHashTable *functions; /* by name */
+    bool runs_unseen_code; /* which may define any function */
     GArray *pending;       /* here-documents that begin after the next newline */
 };
 
@@ -50,7 +51,19 @@ static void add_context(struct parser *p, guint from, guint to, unsigned context
         if ((e->pipeline.context & context) || (e->in_argument && (context & SHELL_TESTED)))
             continue;
         e->pipeline.context |= context;
-        add_context(p, e->body, e->body_end, context);
+        if (e->called && p->calls_are_known)
+            add_context(p, e->called->body, e->called->body_end, context);
+    }
+}
+
+static void pass_contexts_to_functions(struct parser *p)
+{
+    p->calls_are_known = true;
+    for (guint i = 0; i < p->entries->len; i++) {
+        const struct entry *e = &g_array_index(p->entries, struct entry, i);
+        for (unsigned bit = 1; e->called && bit <= e->pipeline.context; bit <<= 1)
+            if (e->pipeline.context & bit)
+                add_context(p, e->called->body, e->called->body_end, bit);
     }
 }
 
@@ -329,7 +342,7 @@ static void describe(struct parser *p, char *const *words, struct shell_command 
         "export type kill ulimit umask times alias cd ";
     const struct function *f = g_hash_table_lookup(p->functions, words[0]);
     if (f) {
-        const struct entry call = {.body = f->body, .body_end = f->body_end};
+        const struct entry call = {.called = f};
         g_array_append_val(p->entries, call);
         c->answers = f->answers;
         return;
@@ -338,7 +351,8 @@ static void describe(struct parser *p, char *const *words, struct shell_command 
         g_strstr_len(p->text + c->begin, (gssize)(c->end - c->begin), "2>/dev/null");
     c->answers =
         is_silent && strcmp(program_of(words[0]), "ls") == 0 ? ANSWERS_ANY : answers_of(words);
-    c->is_program = !is_among(words[0], builtins) && !strpbrk(words[0], "$`");
+    p->runs_unseen_code |= is_among(words[0], " . source eval alias ");
+    c->is_program = !p->runs_unseen_code && !is_among(words[0], builtins) && !strpbrk(words[0], "$`");
     c->only_prints = is_among(words[0], " echo printf ");
     c->is_quiet = c->answers && has_quiet_option(words);
 }
@@ -346,11 +360,12 @@ static void describe(struct parser *p, char *const *words, struct shell_command 
 static void parse_function(struct parser *p, const char *name)
 {
     skip_newlines(p);
-    struct function *f = g_new(struct function, 1);
-    f->body = p->entries->len;
-    f->answers = parse_command(p).answers;
-    f->body_end = p->entries->len;
-    g_hash_table_insert(p->functions, g_strdup(name), f);
+    if (!g_hash_table_contains(p->functions, name))
+        g_hash_table_insert(p->functions, g_strdup(name), g_new0(struct function, 1));
+    struct function *f = g_hash_table_lookup(p->functions, name);
+    const guint body = p->entries->len;
+    const unsigned answers = parse_command(p).answers;
+    *f = (struct function){body, p->entries->len, answers};
 }
 
 static bool is_assignment(const char *word)
@@ -589,6 +604,23 @@ static bool ends_script(struct parser *p, const struct shell_pipeline *last)
     return !*p->at;
 }
 
+/* Forgets earlier entries. Returns how many belong to complete commands. */
+static guint parse_script(struct parser *p)
+{
+    for (guint i = 0; i < p->entries->len; i++)
+        finish_pipeline(&g_array_index(p->entries, struct entry, i).pipeline);
+    g_array_set_size(p->entries, 0);
+    p->at = p->text;
+    p->stopped = false;
+    guint complete = 0;
+    for (skip_newlines(p); !is_at_end_of_list(p);) {
+        (void)parse_and_or(p);
+        complete = p->stopped ? complete : p->entries->len;
+    }
+    g_array_set_size(p->pending, 0);
+    return complete;
+}
+
 GArray *shell_pipelines(const char *text)
 {
     g_autofree char *copy = g_strdup(text);
@@ -597,14 +629,12 @@ GArray *shell_pipelines(const char *text)
     g_autoptr(GHashTable) functions =
         g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     struct parser p = {copy, copy, .entries = entries, .functions = functions, .pending = pending};
-    guint complete = 0;
-    for (skip_newlines(&p); !is_at_end_of_list(&p);) {
-        (void)parse_and_or(&p);
-        complete = p.stopped ? complete : entries->len;
-    }
+    guint complete = parse_script(&p);
+    if (g_hash_table_size(functions) || p.runs_unseen_code) /* A call may precede the definition. */
+        complete = parse_script(&p);
+    pass_contexts_to_functions(&p);
     GArray *found = g_array_new(FALSE, FALSE, sizeof(struct shell_pipeline));
     g_array_set_clear_func(found, finish_pipeline);
-    g_array_set_size(pending, 0);
     for (guint i = 0; i < entries->len; i++) {
         struct shell_pipeline *line = &g_array_index(entries, struct entry, i).pipeline;
         if (line->commands && i < complete) {
