@@ -160,18 +160,21 @@ static void wrap_pipeline(struct rewriting *r, const struct shell_pipeline *p)
     const bool collects = !p->ends_script || p->context;
     const bool is_tested = p->context & SHELL_TESTED;
     const guint last = r->g->commands->len + n - first - 1;
-    /* A function, because the text of a here-document may follow only after the substitution has ended. */
+    /* A function, because the text of a here-document may follow only after the substitution has ended. Its loop is
+     * for break and continue, which cannot reach one outside. Its own record has the status under set -o pipefail. */
     insert(r, command_at(p, 0)->begin,
            collects
                ? g_strdup_printf(
-                     " { mr_s=$?; mr_pipeline() { exec %d>&1 >&%d %d>&-; %s" RESTORE_STATUS,
-                     r->records, r->out, r->out, is_tested ? "set +e; " : "")
+                     " { mr_s=$?; mr_pipeline() { exec %d>&1 >&%d %d>&-; mr_begin %u ''; %s"
+                     "for mr_r in 1; do " RESTORE_STATUS,
+                     r->records, r->out, r->out, last, is_tested ? "set +e; " : "")
                : g_strdup_printf(" { mr_s=$?; exec %d>&%d; " RESTORE_STATUS, r->records, r->g->fd));
     for (guint i = first; i < n; i++)
         wrap_command(r, p, i);
+    /* In the background, bash takes the input from a group, but not from a pipeline. */
     insert(r, command_at(p, n - 1)->end,
-           collects ? g_strdup_printf("; }; { mr_judge %u %d \"$(mr_pipeline \"$@\")\"; } %d>&1; }",
-                                      last, mode != MODE_STATUS, r->out)
+           collects ? g_strdup_printf("; done; }; { mr_judge %u %d \"$(mr_pipeline \"$@\")\"; } %d>&1; }%s",
+                                      last, mode != MODE_STATUS, r->out, p->context & SHELL_BACKGROUND ? " <&0" : "")
                     : g_strdup("; }"));
     r->collects |= collects;
 }
