@@ -347,10 +347,10 @@ static void describe(struct parser *p, char *const *words, struct shell_command 
         c->answers = f->answers;
         return;
     }
-    const bool is_silent =
-        g_strstr_len(p->text + c->begin, (gssize)(c->end - c->begin), "2>/dev/null");
-    c->answers =
-        is_silent && strcmp(program_of(words[0]), "ls") == 0 ? ANSWERS_ANY : answers_of(words);
+    g_autofree char *text = g_strndup(p->text + c->begin, c->end - c->begin);
+    const bool files_may_lack = is_among(program_of(words[0]), " ls cat find du stat ") &&
+                                (strstr(text, "2>/dev/null") || strstr(text, "2> /dev/null"));
+    c->answers = files_may_lack ? ANSWERS_ANY : answers_of(words);
     p->runs_unseen_code |= is_among(words[0], " . source eval alias ");
     c->is_program = !p->runs_unseen_code && !is_among(words[0], builtins) && !strpbrk(words[0], "$`");
     c->only_prints = is_among(words[0], " echo printf ");

@@ -16,9 +16,8 @@ enum shell_answers {
     ANSWERS_1 = 1 << 0,     /* grep, diff, test */
     ANSWERS_123 = 1 << 1,   /* those under xargs */
     ANSWERS_COUNT = 1 << 2, /* those under parallel, which counts them up to 101 */
-    ANSWERS_ANY =
-        1
-        << 3, /* a loop, whose status is only that of its last round; ls that asks whether files exist */
+    /* a loop, whose status is only that of its last round; ls or cat that is silent about missing files */
+    ANSWERS_ANY = 1 << 3,
 };
 
 struct shell_command {

@@ -92,6 +92,25 @@ static const struct shell_command *command_at(const struct shell_pipeline *p, gu
     return &g_array_index(p->commands, struct shell_command, i);
 }
 
+/* `| grep x || true` is written for input without a match, and not for damaged input. But whoever redirects the
+ * errors of an earlier command expects them. */
+static bool ignores_only_answer(const struct rewriting *r, const struct shell_pipeline *p)
+{
+    static const char *const handlers[] = {"true", ":", "exit 0", "[ $?", "[ \"$?\"", "test $?"};
+    const struct shell_command *last = command_at(p, p->commands->len - 1);
+    const size_t begin = command_at(p, 0)->begin;
+    const char *at = r->text + last->end;
+    at += strspn(at, " \t\\\n)`\"");
+    if (last->is_quiet || !g_str_has_prefix(at, "||") ||
+        g_strstr_len(r->text + begin, (gssize)(last->begin - begin), "2>"))
+        return false;
+    at += 2 + strspn(at + 2, " \t\\\n");
+    for (size_t i = 0; i < G_N_ELEMENTS(handlers); i++)
+        if (g_str_has_prefix(at, handlers[i]) && strchr(" \t\n;&)`", at[strlen(handlers[i])]))
+            return true;
+    return false;
+}
+
 static enum mode mode_of(const struct rewriting *r, const struct shell_pipeline *p)
 {
     const struct shell_command *last = command_at(p, p->commands->len - 1);
@@ -102,7 +121,7 @@ static enum mode mode_of(const struct rewriting *r, const struct shell_pipeline 
     if (p->context & SHELL_CONDITION)
         return asks ? MODE_NONE : MODE_STATUS;
     if (p->context & SHELL_BEFORE_OR)
-        return asks ? MODE_CRASHES : MODE_STATUS;
+        return !asks ? MODE_STATUS : ignores_only_answer(r, p) ? MODE_ALL : MODE_CRASHES;
     return last->is_quiet && (p->context & SHELL_BEFORE_AND) ? MODE_CRASHES : MODE_ALL;
 }
 
@@ -119,6 +138,7 @@ static char *allowed_statuses(const struct rewriting *r, const struct shell_pipe
     g_string_append(s, answers & ANSWERS_COUNT ? "|?|??|10[01]" : "");
     /* Its standard error may lead to the reader of the outer pipeline. */
     g_string_append(s, p->context & SHELL_PIPED ? "|141" : "");
+    g_string_append(s, strstr(r->text, "kill") ? "|143" : ""); /* The script may stop it. */
     g_string_append(s, ") mr_s=0;;");
     /* 126, 127, and SIGILL, ABRT, BUS, FPE, KILL, SEGV, XCPU and XFSZ */
     if ((answers & ANSWERS_ANY) || mode_of(r, p) == MODE_CRASHES)
