@@ -67,7 +67,7 @@ struct rewriting {
 static bool names_descriptor(const char *text, int fd)
 {
     for (const char *p = text; (p = strchr(p, '0' + fd)); p++) {
-        const bool follows = p > text && strchr("&/", p[-1]) && !g_ascii_isalnum(p[1]);
+        const bool follows = !g_ascii_isalnum(p[1]) && ((p > text && p[-1] == '&') || (p - text >= 3 && g_str_has_prefix(p - 3, "fd/")));
         const bool leads =
             (p[1] == '<' || p[1] == '>') && (p == text || strchr(" \t\n;&|(){", p[-1]));
         if (follows || leads)
@@ -227,15 +227,19 @@ static char *assemble(const struct rewriting *r)
 
 void pipe_guard_init(struct pipe_guard *g, const struct spec *spec, const char *text)
 {
-    *g = (struct pipe_guard){.fd = -1};
+    *g = (struct pipe_guard){.fd = 9};
     struct rewriting r = {g, spec, text};
-    /* A script that reads PIPESTATUS sees to this itself. */
-    if (!spec || !strchr(text, '|') || strstr(text, "PIPESTATUS") || !choose_descriptors(&r))
+    if (!spec || !strchr(text, '|'))
         return;
+    g->commands = g_array_new(FALSE, FALSE, sizeof(struct guarded));
+    /* A script that reads PIPESTATUS judges the statuses itself. */
+    if (strstr(text, "PIPESTATUS") || !choose_descriptors(&r)) {
+        g->script = pipeline_guard(text);
+        return;
+    }
     g_autoptr(GArray) pipelines = shell_pipelines(text);
     g_autoptr(GArray) insertions = g_array_new(FALSE, FALSE, sizeof(struct insertion));
     r.insertions = insertions;
-    g->commands = g_array_new(FALSE, FALSE, sizeof(struct guarded));
     for (guint i = 0; i < pipelines->len; i++)
         wrap_pipeline(&r, &g_array_index(pipelines, struct shell_pipeline, i));
     g->script = insertions->len ? assemble(&r) : NULL;
