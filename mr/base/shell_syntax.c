@@ -238,7 +238,9 @@ static char *take_word(struct parser *p)
     skip_blanks(p);
     const char *begin = p->at;
     if (take(p, "<(") || take(p, ">(")) {
+        const guint first = p->entries->len;
         parse_substitution(p);
+        add_context(p, first, p->entries->len, SHELL_NOT_ALONE);
         expect(p, ")");
     }
     scan_until(p, WORD_ENDS, false);
@@ -365,6 +367,7 @@ static void parse_function(struct parser *p, const char *name)
     struct function *f = g_hash_table_lookup(p->functions, name);
     const guint body = p->entries->len;
     const unsigned answers = parse_command(p).answers;
+    add_context(p, body, p->entries->len, SHELL_NOT_ALONE);
     *f = (struct function){body, p->entries->len, answers};
 }
 
@@ -544,6 +547,7 @@ static unsigned parse_pipeline(struct parser *p)
         skip_newlines(p);
     }
     if (commands->len > 1) {
+        add_context(p, first, p->entries->len, SHELL_NOT_ALONE);
         const struct entry e = {.pipeline.commands = g_steal_pointer(&commands)};
         g_array_append_val(p->entries, e);
     }
@@ -632,6 +636,8 @@ GArray *shell_pipelines(const char *text)
     guint complete = parse_script(&p);
     if (g_hash_table_size(functions) || p.runs_unseen_code) /* A call may precede the definition. */
         complete = parse_script(&p);
+    if (p.runs_unseen_code)
+        add_context(&p, 0, entries->len, SHELL_NOT_ALONE);
     pass_contexts_to_functions(&p);
     GArray *found = g_array_new(FALSE, FALSE, sizeof(struct shell_pipeline));
     g_array_set_clear_func(found, finish_pipeline);

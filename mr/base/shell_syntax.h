@@ -36,6 +36,9 @@ enum shell_context {
     SHELL_CONDITION = 1 << 2, /* of if, while or until; or after ! */
     SHELL_BACKGROUND = 1 << 3,
     SHELL_PIPED = 1 << 4, /* within a command of another pipeline that is not the last */
+    /* It may run beside another pipeline, or after code that we have not seen: in a function, in a command of another
+     * pipeline, in <(...), or in a script that has . or eval. */
+    SHELL_NOT_ALONE = 1 << 5,
     /* These do not reach a substitution in a command's arguments, whose status is lost. */
     SHELL_TESTED = SHELL_BEFORE_AND | SHELL_BEFORE_OR | SHELL_CONDITION,
 };

@@ -92,7 +92,7 @@ static NORETURN void become_command(const struct running *r, const char *text, c
         dup2(gate, GATE_FD);
     close_others(r, GATE_FD + (gate >= 0));
     command_limit(l);
-    if (io->dir && chdir(io->dir) < 0)
+    if ((io->dir && chdir(io->dir) < 0) || !pipe_guard_open_pipe(&r->guard))
         _exit(126);
     char *const *args = io->args;
     char *argv[] = {(char *)"sh", (char *)"-c", (char *)(uintptr_t)text, args[0] ? (char *)"sh" : NULL, args[0], args[1], NULL};

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mr/task/process/pipe_guard.h"
 
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/wait.h>
+#include <unistd.h>
 #include "mr/base/escape.h"
 #include "mr/base/shell_syntax.h"
 
@@ -27,6 +29,13 @@ enum mode {
     MODE_STATUS,  /* a failure is the status of the pipeline */
 };
 
+/* How the records of a pipeline travel. */
+enum route {
+    ROUTE_TASK,         /* straight to the task */
+    ROUTE_PIPE,         /* to the shell, through a pipe that serves one pipeline at a time */
+    ROUTE_SUBSTITUTION, /* to the shell, through $(...), which costs a process */
+};
+
 struct insertion {
     size_t at;
     char *text;
@@ -36,7 +45,7 @@ struct rewriting {
     struct pipe_guard *g;
     const struct spec *spec;
     const char *text;
-    int records, out; /* descriptors: for those of one pipeline; for its output meanwhile */
+    int records, out; /* descriptors: for those of one pipeline; for its output meanwhile, or to read them */
     GArray *insertions;
     bool collects; /* the script needs mr_judge */
 };
@@ -47,11 +56,12 @@ struct rewriting {
 #define RESTORE_STATUS   "mr_restore && :; "
 #define RESTORE_FUNCTION "mr_restore() { return \"$mr_s\"; }; "
 
-/* mr_begin NUMBER 'CASES' starts a wrapper. The cases may change the status that is recorded. A trap, unlike ||, leaves
- * set -e in force. Before it runs one, busybox undoes all redirections except those of exec. */
+/* mr_begin NUMBER 'CASES' [STATUS] starts a wrapper. The cases may change the status that is recorded; the wrapper
+ * exits with STATUS. A trap, unlike ||, leaves set -e in force.
+ * Before it runs one, busybox undoes all redirections except those of exec. */
 #define BEGIN_FUNCTION                                                                             \
     "mr_begin() { trap \"mr_s=\\$?; case \\$mr_s in $2 esac; command printf $1=%%s, "              \
-    "\\\"\\$mr_s\\\" >&%d\" EXIT; }; "
+    "\\\"\\$mr_s\\\" >&%d${3:+; exit $3}\" EXIT; }; "
 
 /* mr_judge LAST ENDS RECORDS is pipe_guard_judge for one pipeline. A wrapper that left no record was killed. */
 #define JUDGE_FUNCTION                                                                             \
@@ -146,6 +156,16 @@ static char *allowed_statuses(const struct rewriting *r, const struct shell_pipe
     return g_string_free(s, FALSE);
 }
 
+static enum route route_of(const struct rewriting *r, const struct shell_pipeline *p)
+{
+    if (p->ends_script && !(p->context & SHELL_TESTED))
+        return ROUTE_TASK;
+    /* The task may need descriptor 3 until the script begins. */
+    const bool shares = !(p->context & (SHELL_NOT_ALONE | SHELL_BACKGROUND)) && r->out != 3 &&
+                        !strstr(r->text, "pipefail");
+    return shares ? ROUTE_PIPE : ROUTE_SUBSTITUTION;
+}
+
 /* Takes the text. */
 static void insert(struct rewriting *r, size_t at, char *text)
 {
@@ -161,9 +181,11 @@ static void wrap_command(struct rewriting *r, const struct shell_pipeline *p, gu
     g_autofree char *cases =
         c == last ? g_strdup("") : allowed_statuses(r, p, c->answers, guarded.last_owns_1);
     g_autofree char *subshell = g_strdup_printf("( exec %d>&-; " RESTORE_STATUS, r->records);
+    /* set -e must not end the shell before it has read the records. */
+    const char *status = c == last && route_of(r, p) == ROUTE_PIPE ? " 0" : "";
     /* The wrapper must outlive the command, so only a program can do without a subshell. */
     insert(r, c->begin,
-           g_strdup_printf(" { mr_begin %u '%s'; %s", r->g->commands->len, cases,
+           g_strdup_printf(" { mr_begin %u '%s'%s; %s", r->g->commands->len, cases, status,
                            c->is_program ? RESTORE_STATUS : subshell));
     insert(r, c->end,
            c->is_program ? g_strdup_printf(" %d>&-; exit; }", r->records)
@@ -177,26 +199,36 @@ static void wrap_pipeline(struct rewriting *r, const struct shell_pipeline *p)
     const guint n = p->commands->len, first = command_at(p, 0)->only_prints;
     if (mode == MODE_NONE || n - first < 2)
         return;
-    const bool collects = !p->ends_script || p->context;
-    const bool is_tested = p->context & SHELL_TESTED;
+    const enum route route = route_of(r, p);
     const guint last = r->g->commands->len + n - first - 1;
-    /* A function, because the text of a here-document may follow only after the substitution has ended. Its loop is
-     * for break and continue, which cannot reach one outside. Its own record has the status under set -o pipefail. */
-    insert(r, command_at(p, 0)->begin,
-           collects
-               ? g_strdup_printf(
-                     " { mr_s=$?; mr_pipeline() { exec %d>&1 >&%d %d>&-; mr_begin %u ''; %s"
-                     "for mr_r in 1; do " RESTORE_STATUS,
-                     r->records, r->out, r->out, last, is_tested ? "set +e; " : "")
-               : g_strdup_printf(" { mr_s=$?; exec %d>&%d; " RESTORE_STATUS, r->records, r->g->fd));
+    char *before, *after;
+    if (route == ROUTE_TASK) {
+        before = g_strdup_printf(" { mr_s=$?; exec %d>&%d; " RESTORE_STATUS, r->records, r->g->fd);
+        after = g_strdup("; }");
+    } else if (route == ROUTE_PIPE) {
+        before = g_strdup(" { mr_s=$?; " RESTORE_STATUS);
+        after = g_strdup_printf("; command echo >&%d; IFS= command read -r mr_left <&%d; "
+                                "mr_judge %u %d \"$mr_left\"; }",
+                                r->records, r->out, last, mode != MODE_STATUS);
+        r->g->pipe_fds[0] = r->out;
+        r->g->pipe_fds[1] = r->records;
+    } else {
+        /* A function, because the text of a here-document may follow only after the substitution has ended. Its loop is
+         * for break and continue, which cannot reach one outside. Its own record has the status under set -o pipefail. */
+        before = g_strdup_printf(" { mr_s=$?; mr_pipeline() { exec %d>&1 >&%d %d>&-; "
+                                 "mr_begin %u ''; %sfor mr_r in 1; do " RESTORE_STATUS,
+                                 r->records, r->out, r->out, last,
+                                 p->context & SHELL_TESTED ? "set +e; " : "");
+        /* In the background, bash takes the input from a group, but not from a pipeline. */
+        after = g_strdup_printf("; done; }; { mr_judge %u %d \"$(mr_pipeline \"$@\")\"; } %d>&1; }%s",
+                                last, mode != MODE_STATUS, r->out,
+                                p->context & SHELL_BACKGROUND ? " <&0" : "");
+    }
+    insert(r, command_at(p, 0)->begin, before);
     for (guint i = first; i < n; i++)
         wrap_command(r, p, i);
-    /* In the background, bash takes the input from a group, but not from a pipeline. */
-    insert(r, command_at(p, n - 1)->end,
-           collects ? g_strdup_printf("; done; }; { mr_judge %u %d \"$(mr_pipeline \"$@\")\"; } %d>&1; }%s",
-                                      last, mode != MODE_STATUS, r->out, p->context & SHELL_BACKGROUND ? " <&0" : "")
-                    : g_strdup("; }"));
-    r->collects |= collects;
+    insert(r, command_at(p, n - 1)->end, after);
+    r->collects |= route != ROUTE_TASK;
 }
 
 static gint compare_insertions(gconstpointer a, gconstpointer b)
@@ -243,6 +275,18 @@ void pipe_guard_init(struct pipe_guard *g, const struct spec *spec, const char *
     for (guint i = 0; i < pipelines->len; i++)
         wrap_pipeline(&r, &g_array_index(pipelines, struct shell_pipeline, i));
     g->script = insertions->len ? assemble(&r) : NULL;
+}
+
+bool pipe_guard_open_pipe(const struct pipe_guard *g)
+{
+    int ends[2];
+    if (!g->pipe_fds[0])
+        return true;
+    if (pipe2(ends, O_CLOEXEC) < 0)
+        return false;
+    for (int i = 0; i < 2; i++) /* out of each other's way */
+        ends[i] = fcntl(ends[i], F_DUPFD_CLOEXEC, 10);
+    return dup2(ends[0], g->pipe_fds[0]) >= 0 && dup2(ends[1], g->pipe_fds[1]) >= 0;
 }
 
 void pipe_guard_finish(struct pipe_guard *g)

@@ -12,8 +12,8 @@
  *
  * Nothing is ever written to the pipes of the commands, and no signal or trap of the script is used.
  *
- * The records of the pipeline that ends the script go straight to the task. Those of others are collected by the shell,
- * which costs a process. It passes on the record of a failure and exits, unless the script tests the pipeline's status.
+ * The records of the pipeline that ends the script go straight to the task. Those of others are collected by the shell.
+ * It passes on the record of a failure and exits, unless the script tests the pipeline's status.
  */
 #pragma once
 
@@ -23,11 +23,14 @@ struct pipe_guard {
     char *script;     /* to run instead of the text; NULL: that needs no guard */
     int fd;           /* where the script expects the descriptor for records; from 4 to 9 */
     GArray *commands; /* private */
+    int pipe_fds[2];  /* private; 0: none */
 };
 
 /* spec: NULL guards nothing. Borrows the text. */
 void pipe_guard_init(struct pipe_guard *g, const struct spec *spec, const char *text);
 void pipe_guard_finish(struct pipe_guard *g);
+/* Gives the script the other descriptors that it expects. Call it last before exec; it is safe after vfork. */
+bool pipe_guard_open_pipe(const struct pipe_guard *g);
 
 /* Takes the script's records and its status of wait(2). If a command before a pipe has failed, returns that command's
  * exit status in the same form, with its number in bits that wait(2) leaves free. */

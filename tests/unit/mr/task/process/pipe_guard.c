@@ -40,7 +40,7 @@ static struct outcome run(const char *shell, const char *keys, const char *text,
         if (chdir(dir) == 0 && dup2(out[1], 1) == 1 &&
             dup2(open("in", O_RDONLY | O_CLOEXEC), 0) == 0 &&
             dup2(open("errors", O_WRONLY | O_CREAT | O_CLOEXEC, 0600), 2) == 2 &&
-            (!g.script || dup2(kept, g.fd) >= 0))
+            (!g.script || dup2(kept, g.fd) >= 0) && pipe_guard_open_pipe(&g))
             execle(shell, "sh", "-c", g.script ? g.script : text, "sh", "x y", "z", NULL,
                    (const char *[]){"PATH=/usr/bin:/bin:.", NULL});
         _exit(99);
@@ -143,6 +143,10 @@ static const char *const places[] = {
     "cat <<-'E F' | cat; cat <<B\n\t$(x | \"\n\tE F\n`echo b`\nB\n@ | cat",
     "cat <<EOF |\na | b\nEOF\n@ | cat",
     "@ | cat & wait",
+    "for i in 1 2 3 4; do @ | cat >/dev/null & cat in | cat; done; wait",
+    "g() { @ | cat; }; f=g; $f >/dev/null & cat in | cat; wait",
+    "cat in | { cat | sort; @ | cat; }; cat in | cat; :",
+    "set -e; echo $(@ | grep none; echo more); cat in | cat; :",
     "set -eu; @ | cat; echo after",
     "set -e; { @; echo more; } | cat",
     "IFS=,=0; set -f; @ | cat; :",
