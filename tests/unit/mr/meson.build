@@ -4,7 +4,7 @@ foreach path : [
     'base/binary', 'base/expansion', 'base/literals', 'base/order',
     'spec/spec',
     'task/process/command', 'task/builtin/decimal', 'task/io/decompress', 'task/error_messages', 'task/process/reaper',
-    'task/process/overrun', 'task/process/pipe_guard', 'task/process/sandbox', 'task/sort/sorting', 'task/builtin/words',
+    'task/process/pipe_guard', 'task/process/sandbox', 'task/sort/sorting', 'task/builtin/words',
   ]
   name = path.split('/')[-1]
   test('mr-' + name,
@@ -12,6 +12,8 @@ foreach path : [
     env: name == 'decompress' ? {'MALLOC_PERTURB_': '0'} : {}, # it would fill thousands of unused windows
     suite: 'unit', timeout: 120)
 endforeach
+test('mr-overrun', executable('test_mr_overrun', 'task/process/overrun.c', dependencies: [mr_task_dep, t_dep],
+  objects: raftfs_task.extract_objects('task/io/in_files.c')), suite: 'unit', timeout: 120)
 test('mr-input', executable('test_mr_input', 'task/io/input.c', dependencies: [mr_task_dep, t_dep],
   objects: raftfs_task.extract_objects('task/io/held_text.c', 'task/io/input.c', 'task/task.c')), suite: 'unit')
 foreach name : ['quotes', 'record_scan', 'table_reader']

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A command does not succeed after a limit has cut one of its processes short. */
 #include "mr/task/process/command.h"
+#include "mr/task/io/in_files.h"
 #include "tests/lib/t.h"
 
 #include <sys/prctl.h>
@@ -66,6 +67,46 @@ TEST(the_default_limit_ends_a_command_before_its_file_is_truncated)
 {
     assert_int_equal(run(&by_default, WRITE " >t || rm t; test ! -e t || tail -f /dev/null"),
                      SIGXFSZ);
+}
+
+static int give_1500k(void *given, struct bytes *ret)
+{
+    static uint8_t data[KIB(1500)];
+    *ret = bytes_of(data, sizeof data);
+    return !(*(unsigned *)given)++;
+}
+
+/* Writes a file into in/, with a `disk` of 1 MiB. */
+static int feed(bool reduce, bool own_disk)
+{
+    static const char text[] = "input: /in\nfeed: files\nmap: cat in/*\nreduce: wc in/*\n";
+    struct spec *spec CLEANUP(spec_destroy) = NULL;
+    T_OK(spec_parse("spec", text, strlen(text), &spec, NULL));
+    spec->disk = MIB(1);
+    spec->own_disk = own_disk;
+    struct task t = {.spec = spec};
+    struct in_files files;
+    unsigned given = 0;
+    in_files_init(&files, &t, reduce ? spec->reduce.text : spec->map.text);
+    (void)unlink("in/00000");
+    (void)rmdir("in");
+    const int rc = in_files_add(&files, &(struct in_file){"origin", ""}, give_1500k, &given);
+    in_files_finish(&files);
+    return rc;
+}
+
+TEST(the_default_limit_spares_the_input_file_of_a_reduce)
+{
+    const struct command_io io = {.next = no_input};
+    char *env[] = {"PATH=/usr/bin:/bin", NULL};
+    struct errmsg msg;
+    int status;
+    T_OK(chdir(t_tmpdir()));
+    assert_int_equal(feed(false, false), -ERR_TOO_BIG);
+    assert_int_equal(feed(true, true), -ERR_TOO_BIG);
+    T_OK(feed(true, false));
+    T_OK_MSG(command_run("test -s in/00000", env, &by_default, &io, &status, &msg), &msg);
+    assert_int_equal(status, 0);
 }
 
 T_MAIN()
