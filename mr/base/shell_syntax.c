@@ -10,7 +10,7 @@
 struct entry {
     struct shell_pipeline pipeline; /* of a call, only the context */
     const struct function *called;
-    bool in_argument;               /* in a substitution whose status nothing can test */
+    bool in_argument; /* in a substitution whose status nothing can test */
 };
 
 struct function {
@@ -354,7 +354,8 @@ static void describe(struct parser *p, char *const *words, struct shell_command 
                                 (strstr(text, "2>/dev/null") || strstr(text, "2> /dev/null"));
     c->answers = files_may_lack ? ANSWERS_ANY : answers_of(words);
     p->runs_unseen_code |= is_among(words[0], " . source eval alias ");
-    c->is_program = !p->runs_unseen_code && !is_among(words[0], builtins) && !strpbrk(words[0], "$`");
+    c->is_program =
+        !p->runs_unseen_code && !is_among(words[0], builtins) && !strpbrk(words[0], "$`");
     c->only_prints = is_among(words[0], " echo printf ");
     c->is_quiet = c->answers && has_quiet_option(words);
 }

@@ -45,7 +45,8 @@ struct rewriting {
     struct pipe_guard *g;
     const struct spec *spec;
     const char *text;
-    int records, out; /* descriptors: for those of one pipeline; for its output meanwhile, or to read them */
+    int records,
+        out; /* descriptors: for those of one pipeline; for its output meanwhile, or to read them */
     GArray *insertions;
     bool collects; /* the script needs mr_judge */
 };
@@ -77,7 +78,9 @@ struct rewriting {
 static bool names_descriptor(const char *text, int fd)
 {
     for (const char *p = text; (p = strchr(p, '0' + fd)); p++) {
-        const bool follows = !g_ascii_isalnum(p[1]) && ((p > text && p[-1] == '&') || (p - text >= 3 && g_str_has_prefix(p - 3, "fd/")));
+        const bool follows =
+            !g_ascii_isalnum(p[1]) &&
+            ((p > text && p[-1] == '&') || (p - text >= 3 && g_str_has_prefix(p - 3, "fd/")));
         const bool leads =
             (p[1] == '<' || p[1] == '>') && (p == text || strchr(" \t\n;&|(){", p[-1]));
         if (follows || leads)
@@ -220,9 +223,9 @@ static void wrap_pipeline(struct rewriting *r, const struct shell_pipeline *p)
                                  r->records, r->out, r->out, last,
                                  p->context & SHELL_TESTED ? "set +e; " : "");
         /* In the background, bash takes the input from a group, but not from a pipeline. */
-        after = g_strdup_printf("; done; }; { mr_judge %u %d \"$(mr_pipeline \"$@\")\"; } %d>&1; }%s",
-                                last, mode != MODE_STATUS, r->out,
-                                p->context & SHELL_BACKGROUND ? " <&0" : "");
+        after = g_strdup_printf(
+            "; done; }; { mr_judge %u %d \"$(mr_pipeline \"$@\")\"; } %d>&1; }%s", last,
+            mode != MODE_STATUS, r->out, p->context & SHELL_BACKGROUND ? " <&0" : "");
     }
     insert(r, command_at(p, 0)->begin, before);
     for (guint i = first; i < n; i++)

@@ -269,8 +269,10 @@ TEST_WITH(a_function_may_be_defined_later_or_in_another_file, set_up, NULL)
 TEST_WITH(the_shell_keeps_its_rules_for_loops_input_and_pipefail, set_up, NULL)
 {
     expect_as_plain("for i in 1 2; do cat in | { [ $i = 1 ] && continue; cat; }; done | cat");
-    expect_as_plain("f() { for i in 1; do cat | while read l; do echo $l; break 2; done; done; }; f");
-    expect_as_plain("f() { for i in 1; do cat | while read l; do echo $l; continue 2; done; done; }; f");
+    expect_as_plain(
+        "f() { for i in 1; do cat | while read l; do echo $l; break 2; done; done; }; f");
+    expect_as_plain(
+        "f() { for i in 1; do cat | while read l; do echo $l; continue 2; done; done; }; f");
     expect_as_plain("cat | sort & wait");
     expect_as_plain("set -o pipefail; grep none | sort; echo $?");
     expect_as_plain("set -eo pipefail; grep none | sort; echo after");
