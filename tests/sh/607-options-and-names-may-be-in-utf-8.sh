@@ -25,9 +25,9 @@ echo b >mnt/Bücher/ä
 printf 'input: /Bücher/?\nmap: @grep ^.$\n' >bytes.job
 cp bytes.job mnt/jobs/ && cat mnt/jobs/bytes/wait || fail "the job"
 
-say "? and . match one byte"
-same "$(cat mnt/jobs/bytes/out/part-*)" a "the job's result"
-same "$(raftfs-run -m mnt bytes.job)" a "the result of raftfs-run"
+say "? in a path matches one byte, and . of @grep one character"
+same "$(cat mnt/jobs/bytes/out/part-* | xargs)" "a ä" "the job's result"
+same "$(raftfs-run -m mnt bytes.job | xargs)" "a ä" "the result of raftfs-run"
 
 say "a session is listed by its name, but without control characters"
 cluster_start 1
