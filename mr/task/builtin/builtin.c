@@ -5,7 +5,7 @@
 #include "mr/base/utf8.h"
 #include "mr/task/builtin/words.h"
 
-#define ENCODING_SAMPLE KIB(16) /* of each piece of input */
+#define ENCODING_SAMPLE KIB(2)  /* of each piece of input */
 #define HEAD_BYTES KIB(64) /* of a file, by which its encoding is judged */
 #define GARBAGE_SHARE 50 /* Fewer than one in so many lines may be in any encoding. */
 
@@ -225,7 +225,7 @@ static void examine_head(struct map_builtin *m, const uint8_t *p, size_t n)
 /* Any log may have some garbage, so this is no error. */
 static void check_encoding(struct map_builtin *m, const uint8_t *p, size_t n)
 {
-    const uint8_t *sample_end = p + MIN(n, ENCODING_SAMPLE), *bad = utf8_skip_valid(p, sample_end);
+    const uint8_t *sample_end = p + MIN(n, MAX(m->head.room, ENCODING_SAMPLE)), *bad = utf8_skip_valid(p, sample_end);
     gunichar c;
     if (bad == sample_end || utf8_decode(bad, p + n, &c))
         return;
@@ -303,9 +303,9 @@ int map_builtin_feed(struct map_builtin *m, uint8_t *p, size_t n, struct errmsg 
     if (m->at_start && n && m->converts_lines && m->cmd->builtin == BUILTIN_GREP)
         n = convert_returns(m, p, n);
     m->at_start &= !n;
-    examine_head(m, p, n);
     if (m->expects_utf8 && !m->warned_encoding && n)
         check_encoding(m, p, n);
+    examine_head(m, p, n);
     if (m->cmd->builtin == BUILTIN_WORDS)
         return feed_words(m, p, n, msg);
     if (m->cmd->builtin == BUILTIN_GREP)
