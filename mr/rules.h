@@ -18,12 +18,6 @@ static inline bool level_has_new_rules(unsigned level)
     return level >= LEVEL_11;
 }
 
-/* The table reader knows only its options, so those have a copy. */
-static inline void spec_use_old_rules(struct spec *s, bool old)
-{
-    s->old_rules = s->table.old_rules = old;
-}
-
 /* As spec_parse_stage, for the spec of a run and with its rules. */
 NODISCARD static inline int job_parse_stage(const struct job_record *j, unsigned stage,
                                             struct spec **ret, struct errmsg *msg)

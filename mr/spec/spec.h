@@ -402,6 +402,12 @@ static inline bool spec_splits_members(const struct spec *s)
            !(s->table.header && s->table.comment);
 }
 
+/* The table reader knows only its options, so those have a copy. */
+static inline void spec_use_old_rules(struct spec *s, bool old)
+{
+    s->old_rules = s->table.old_rules = old;
+}
+
 /* Does the map convert UTF-16, and remove a byte order mark, although it reads no table? Such a file is not split. */
 static inline bool spec_converts_lines(const struct spec *s)
 {

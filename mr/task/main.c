@@ -12,7 +12,6 @@
 #include <unistd.h>
 #include "cluster/base/text/command_line.h"
 #include "cluster/base/version.h"
-#include "mr/rules.h"
 #include "mr/task/confine/confine.h"
 #include "mr/task/confine/question.h"
 #include "mr/task/process/command.h"
