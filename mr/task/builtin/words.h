@@ -22,7 +22,7 @@ struct words {
     bool vectors; /* a test may do without */
     bool inside;  /* text[at - 1] is a letter */
     bool only_ascii;
-    uint64_t overhang; /* the bits of the bytes from `at` on that complete a letter */
+    uint64_t overhang;   /* the bits of the bytes from `at` on that complete a letter */
     size_t detached_end; /* words that begin from here on have not needed words_compose so far */
     size_t n_edges;
     uint32_t edges[2 * WORDS_BATCH + 8]; /* where words begin and end, in turns */
