@@ -4,8 +4,12 @@
  *
  * qemu-user refuses CLONE_PARENT, by which `raftfs-task start` makes each task. This native program
  * does that part, and then executes the real one, which has the same path with ".emulated" after it.
+ *
+ * qemu-user also lacks the calls that confine a task. Without CAP_SYS_ADMIN, the node takes itself to be
+ * in a container, and runs commands all the same.
  */
 #include <glib.h>
+#include <linux/capability.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/prctl.h>
@@ -20,6 +24,7 @@ int main(int argc, char **argv)
     if (argc == 2 && strcmp(argv[1], "start") == 0 && !fork_server_run(&argc, &argv))
         return 0;
     (void)prctl(PR_SET_CHILD_SUBREAPER, 1); /* qemu 7 refuses that, too */
+    (void)prctl(PR_CAPBSET_DROP, CAP_SYS_ADMIN);
     execv(real, argv);
     perror(real);
     return 1;

@@ -102,10 +102,13 @@ static int fetch(void *ctx, uint32_t node, const struct msg_fetch *m, struct enc
     return rc;
 }
 
+/* Ubuntu and containers forbid them to ordinary users. Then the tests' commands run unconfined. */
+static _Atomic bool lacks_namespaces;
+
 static bool policy(void *ctx, struct job_policy *ret)
 {
     const struct rig *r = ctx;
-    const char *job_access = r->job_access;
+    const char *job_access = lacks_namespaces ? "all" : r->job_access;
     *ret = (struct job_policy){.access = r->jobs_off ? JOBS_OFF : JOBS_ALL};
     g_strlcpy(ret->job_access, job_access ? job_access : "", sizeof(ret->job_access));
     return true;
@@ -173,6 +176,8 @@ void rig_restart(struct rig *r, unsigned node)
     };
     struct mr_service *s;
     T_OK_MSG(mr_service_create(&o, &s, &msg), &msg);
+    lacks_namespaces =
+        geteuid() != 0 && mr_service_confinement(s, &(const char *){0}) == MR_CANNOT_CONFINE;
     T_OK_MSG(mr_service_start(s, &msg), &msg);
     pthread_rwlock_wrlock(&nodes_lock);
     r->node[node] = s;

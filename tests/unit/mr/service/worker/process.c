@@ -180,10 +180,21 @@ static void *run_in_container(void *forbidden)
     return (void *)(uintptr_t)end;
 }
 
+static void need_confinement(void)
+{
+    struct rig g;
+    rig_begin(&g, 1);
+    const bool confines = mr_service_confinement(g.node[1], &(const char *){0}) == MR_CONFINES;
+    rig_end(&g);
+    if (!confines)
+        skip();
+}
+
 static void expect_without(unsigned call, const char *state)
 {
     pthread_t thread;
     void *end;
+    need_confinement();
     T_OK(pthread_create(&thread, NULL, run_in_container, GUINT_TO_POINTER(call)));
     T_OK(pthread_join(thread, &end));
     assert_string_equal(end, state);
