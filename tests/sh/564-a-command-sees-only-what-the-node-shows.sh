@@ -47,6 +47,15 @@ job_prints "r r w w" listed "$(rights_at /home/account/tools /opt/app/current /s
 job_prints "- - -" unlisted "$(rights_at /home/account/private /home/account/link/private /srv/closed/inner)"
 job_prints 3 device 'head -c 3 /srv/zero | wc -c'
 
+say "a FUSE mount that admits only the job's user"
+mkdir /srv/own own-store && chown $job_uid /srv/own own-store && programs_for_all programs || fail "a mount point"
+mknod -m 666 /srv/fuse c 10 229 && mount --bind /srv/fuse /dev/fuse || fail "a /dev/fuse for all"
+mounts="$mounts /srv/own"
+as_job_user programs/raftfs -o data="$T/own-store" /srv/own && as_job_user touch /srv/own/file || fail "mount"
+ctl set job-access /srv/own >/dev/null || fail "set"
+job_prints r private "$(rights_at /srv/own/file)"
+umount /srv/own && umount -l /dev/fuse || fail "unmount"
+
 chmod 644 cluster/ca.key cluster/client.conf
 ctl set job-access "/opt/raftfs/cluster $T/shared:rw" >/dev/null || fail "set"
 job_prints r keys "cd /opt/raftfs/cluster; $(rights_at client.conf); cat *.key n1/identity; true"

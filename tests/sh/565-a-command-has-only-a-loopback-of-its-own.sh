@@ -36,6 +36,13 @@ job_input=/two job_prints 2 shared 'readlink /proc/self/ns/net' "split: file" "r
 holds_none() { ! find "/proc/$(node_pid 1)/fd" -lname 'net:*' | grep .; }
 wait_for 30 holds_none || fail "the node keeps a network namespace"
 
+say "/etc/hosts may be a link to a place that is not shown"
+empty_dirs /srv
+mkdir /srv/etc && cp /etc/passwd /etc/group /etc/nsswitch.conf /etc/hosts /srv/etc && mv /srv/etc/hosts /srv &&
+    ln -s /srv/hosts /srv/etc && mount --bind /srv/etc /etc || fail "another /etc"
+job_prints 127.0.0.1 linked 'getent ahostsv4 "$(uname -n)" | sed "s/ .*//; q"'
+umount /etc || fail "unmount /etc"
+
 ctl set job-access network >/dev/null || fail "set"
 job_prints yes allowed "$(tries "IO::Socket::INET->new(q(127.0.0.1:$port))")"
 ! is_warned allowed || fail "a job with the network is warned"

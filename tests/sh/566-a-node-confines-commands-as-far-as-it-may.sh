@@ -35,7 +35,7 @@ node_end 1
 start_under setpriv --bounding-set -sys_admin
 job_prints "r 1" container "$(rights_at /srv); sh script.sh" "files: /script.sh"
 open_dir=$(readlink cluster/n1/mr/open-dir) || fail "no directory for tasks"
-
+! flock -n "$open_dir" true || fail "systemd-tmpfiles would remove $open_dir when it is old"
 node_end 1
 [ ! -e "$open_dir" ] || fail "$open_dir is left"
 
@@ -44,7 +44,13 @@ mount --bind cluster cluster || fail "mount"
 start_under setpriv --bounding-set -sys_admin
 job_prints 1 volume "sh script.sh" "files: /script.sh"
 node_end 1
-umount cluster || fail "unmount"
+
+say "the same, where no program runs in /var/tmp"
+mount --bind -o noexec /var/tmp /var/tmp || fail "mount"
+start_under setpriv --bounding-set -sys_admin
+job_prints ran noexec "cp /bin/echo .; ./echo ran"
+node_end 1
+umount /var/tmp cluster || fail "unmount"
 
 say "an ordinary user"
 as_job_user unshare -U true || skip "users may make no user namespace"
@@ -53,6 +59,10 @@ start_under setpriv --reuid $job_uid --regid $job_uid --clear-groups
 job_prints "- - w text 1 connected" user \
     "$(rights_at /srv "$T/cluster/n1.key" /tmp); cat $T/mnt/in; sh script.sh; $uses_loopback" "files: /script.sh"
 job_prints 0000000000000000 capabilities 'awk "/^CapPrm/ { print \$2 }" /proc/$PPID/status'
+
+say "an ordinary user, where /proc has noatime, as in WSL"
+mount -o remount,bind,noatime /proc || fail "remount /proc"
+job_prints - noatime "$(rights_at /srv)"
 
 say "an ordinary user, with ProtectKernelTunables"
 mount --bind -o ro /proc/sys /proc/sys || fail "cover /proc/sys"

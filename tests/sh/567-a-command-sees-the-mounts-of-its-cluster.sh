@@ -30,4 +30,14 @@ wait_for 60 test -e mnt/dir/began || fail "the task does not begin"
 unmount /opt/second || fail "unmount"
 has_ended() { ! kill -0 "$second"; }
 wait_for 10 has_ended || fail "raftfs goes on"
+echo kill >mnt/jobs/stays/ctl
+
+say "a mount that does not answer is not taken for an earlier one with its device number"
+unmount "$T/other" && cluster_mount "$T/earlier" || fail "mount again"
+job_prints r earlier "$(rights_at "$T/earlier/in")"
+second=$(mount_pid "$T/earlier") && unmount "$T/earlier" && wait_for 10 has_ended || fail "unmount"
+embedded_mount "$T/other" || fail "mount the other store again"
+stopped=$(server_pid "$T/other") && kill_at_end "$stopped" && kill -STOP "$stopped" || fail "no raftfs"
+job_prints "" later "grep -o $T/other /proc/mounts; true"
+kill -CONT "$stopped"
 unmount "$T/other" && unmount "$T/mnt" || fail "unmount"
