@@ -7,6 +7,7 @@
 #include <glib.h>
 #include <linux/mount.h>
 #include <string.h>
+#include <sys/statvfs.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 #include "cluster/base/fd.h"
@@ -45,7 +46,7 @@ static int set_option(int context, const char *key, const char *value)
     return result_of(syscall(SYS_fsconfig, context, FSCONFIG_SET_STRING, key, value, 0));
 }
 
-int mount_fd_create(const char *type, const char *options, enum mount_flags flags)
+static int create(const char *type, const char *options, unsigned attributes)
 {
     g_auto(GStrv) words = g_strsplit_set(options, ",=", -1);
     int context = result_of(syscall(SYS_fsopen, type, FSOPEN_CLOEXEC));
@@ -55,9 +56,26 @@ int mount_fd_create(const char *type, const char *options, enum mount_flags flag
     if (rc == 0)
         rc = result_of(syscall(SYS_fsconfig, context, FSCONFIG_CMD_CREATE, NULL, NULL, 0));
     if (rc == 0)
-        rc = result_of(syscall(SYS_fsmount, context, FSMOUNT_CLOEXEC, attributes_of(flags)));
+        rc = result_of(syscall(SYS_fsmount, context, FSMOUNT_CLOEXEC, attributes));
     close_fd(&context);
     return rc;
+}
+
+int mount_fd_create(const char *type, const char *options, enum mount_flags flags)
+{
+    return create(type, options, attributes_of(flags));
+}
+
+int mount_fd_create_proc(void)
+{
+    struct statvfs old;
+    if (statvfs("/proc", &old) < 0)
+        return -errno;
+    const unsigned times = old.f_flag & ST_NOATIME    ? MOUNT_ATTR_NOATIME
+                           : old.f_flag & ST_RELATIME ? MOUNT_ATTR_RELATIME
+                                                      : MOUNT_ATTR_STRICTATIME;
+    const unsigned of_dirs = old.f_flag & ST_NODIRATIME ? MOUNT_ATTR_NODIRATIME : 0;
+    return create("proc", "", attributes_of(MOUNT_WRITABLE) | times | of_dirs);
 }
 
 int mount_fd_attach(int mount, int target)

@@ -19,6 +19,8 @@ enum mount_flags {
 NODISCARD int mount_fd_copy(int source, enum mount_flags flags);
 /* A new file system. `options` are as for mount(8), and each has a value. */
 NODISCARD int mount_fd_create(const char *type, const char *options, enum mount_flags flags);
+/* A new /proc. It treats access times as the present one does: a user namespace gets no other. */
+NODISCARD int mount_fd_create_proc(void);
 NODISCARD int mount_fd_attach(int mount, int target);
 /* Makes it read-only, but not the mounts below it. */
 NODISCARD int mount_fd_seal(int mount);

@@ -44,7 +44,7 @@ static int leave_old_root(void)
 int root_replace(struct errmsg *msg)
 {
     /* A user namespace gets a new /proc only while it has an old one, of which nothing is covered. */
-    int proc = mount_fd_create("proc", "", MOUNT_WRITABLE);
+    int proc = mount_fd_create_proc();
     if (proc < 0)
         return errmsg_set(msg, proc == -EPERM ? -ERR_DENIED : -ERR_FAILED, "a new /proc: %s",
                           strerror(-proc));
