@@ -14,6 +14,8 @@ static const char *const system_paths[] = {
     /* programs and their settings */
     "/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/libx32", "/etc", "/opt", "/sys", "/snap",
     "/nix", "/gnu", "/run/current-system", "/run/opengl-driver",
+    /* links that lead out of these on some systems */
+    "/usr/local", "/etc/hosts",
     /* what packages generate when they are installed */
     "/var/cache/fontconfig", "/var/lib/aspell", "/var/lib/ca-certificates", "/var/lib/gems",
     "/var/lib/ghc", "/var/lib/ghostscript", "/var/lib/ispell", "/var/lib/sgml-base",

@@ -75,6 +75,10 @@ static int open_and_stat(const char *path, struct statx *ret)
     if (fd < 0 ||
         statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_TYPE | STATX_UID, ret) == 0)
         return fd;
+    if (errno == EACCES) { /* A user's FUSE mount tells root nothing, whatever its fsuid. */
+        *ret = (struct statx){.stx_mode = S_IFDIR};
+        return fd;
+    }
     const int no = -errno;
     close(fd);
     return no;
