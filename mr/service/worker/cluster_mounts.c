@@ -94,12 +94,25 @@ static struct raftfs *find_or_add(struct cluster_mounts *m, dev_t device)
     return r;
 }
 
-/* Device numbers are reused, so all are due again. */
+static bool keeps_a_place(const struct raftfs *r, struct libmnt_table *table,
+                          struct libmnt_iter *iter)
+{
+    bool found = false;
+    for (struct libmnt_fs *fs; !found && mnt_table_next_fs(table, iter, &fs) == 0;)
+        found =
+            mnt_fs_get_devno(fs) == r->device &&
+            g_ptr_array_find_with_equal_func(r->paths, mnt_fs_get_target(fs), g_str_equal, NULL);
+    mnt_reset_iter(iter, MNT_ITER_FORWARD);
+    return found;
+}
+
+/* Device numbers are reused, so all are due again. Until it answers, one counts as before if it has not moved. */
 static void take_table(struct cluster_mounts *m, struct libmnt_table *table,
                        struct libmnt_iter *iter)
 {
     for (guint i = 0; i < m->all->len; i++) {
         struct raftfs *r = m->all->pdata[i];
+        r->is_ours = r->is_ours && keeps_a_place(r, table, iter);
         g_ptr_array_set_size(r->paths, 0);
         r->top = NULL;
         r->due_ms = 0;
