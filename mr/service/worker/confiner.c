@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "cluster/base/fd.h"
 #include "mr/service/worker/ask.h"
 #include "mr/service/worker/open_dir.h"
 
@@ -114,6 +115,7 @@ struct confiner *confiner_create(struct mr_service *s)
     } else if (c->state == MR_CANNOT_CONFINE) {
         service_log(s, LOG_WARN, "commands cannot be confined reason=\"%s\"", c->cause.text);
     }
+    c->open_dir_lock = c->open_dir ? open_dir_lock(c->open_dir) : -1;
     return c;
 }
 
@@ -121,6 +123,7 @@ void confiner_destroy(struct confiner *c)
 {
     if (c->open_dir)
         remove_tree(c->open_dir);
+    close_fd(&c->open_dir_lock);
     g_free(c->open_dir);
     job_networks_destroy(c->networks);
     cluster_mounts_destroy(c->mounts);

@@ -14,6 +14,7 @@ struct confiner {
     _Atomic enum mr_confinement state;
     struct errmsg cause; /* as the node's start has found it */
     char *open_dir; /* in a container, for the directories of user code (open_dir.h); or NULL */
+    int open_dir_lock;
     struct job_networks *networks;
     struct cluster_mounts *mounts;
 };

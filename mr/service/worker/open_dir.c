@@ -1,10 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mr/service/worker/open_dir.h"
 
+#include <fcntl.h>
 #include <glib.h>
+#include <linux/magic.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 #include "cluster/base/defs.h"
 #include "mr/base/remove_tree.h"
@@ -28,10 +33,23 @@ static char *open_part(const char *path)
     return part;
 }
 
+static bool runs_programs(const char *dir)
+{
+    struct statfs fs;
+    return statfs(dir, &fs) == 0 && !(fs.f_flags & ST_NOEXEC);
+}
+
+/* What tasks write may be larger than the memory. */
+static bool is_on_disk(const char *dir)
+{
+    struct statfs fs;
+    return statfs(dir, &fs) == 0 && fs.f_type != TMPFS_MAGIC;
+}
+
 static char *create_in(const char *parent, const char *note)
 {
     g_autofree char *dir = g_build_filename(parent, NAME "XXXXXX", NULL);
-    if (!mkdtemp(dir))
+    if (!runs_programs(parent) || !mkdtemp(dir))
         return NULL;
     if (symlink(dir, note) == 0 && chmod(dir, 0711) == 0)
         return TAKE(dir);
@@ -58,8 +76,17 @@ char *open_dir_create(const char *data)
         if (share_file_system(places[i], data))
             dir = create_in(places[i], note);
     for (size_t i = 0; i < ARRAY_LEN(places) && !dir; i++)
-        dir = create_in(places[i], note);
+        if (is_on_disk(places[i]))
+            dir = create_in(places[i], note);
     return dir;
+}
+
+int open_dir_lock(const char *dir)
+{
+    const int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd >= 0)
+        (void)flock(fd, LOCK_SH | LOCK_NB);
+    return fd;
 }
 
 /* After a reboot, another user may have taken that name. */
