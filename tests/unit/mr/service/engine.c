@@ -136,6 +136,17 @@ TEST(an_indexer_sees_the_name_of_its_input_file)
     rig_end(&g);
 }
 
+TEST(env_replaces_a_variable_that_tasks_have_anyway)
+{
+    struct rig g;
+    rig_begin(&g, 1);
+    rig_put(&g, "/in", "grün\n");
+    T_OK(rig_submit(&g, "x", "input: /in\nenv: LC_ALL=C.UTF-8\nmap: wc -m\n"));
+    assert_string_equal(rig_wait(&g, "x"), "done");
+    assert_string_equal(rig_output(&g, "x"), "5\n");
+    rig_end(&g);
+}
+
 TEST(a_map_only_job_keeps_lines_in_order)
 {
     struct rig g;
@@ -614,6 +625,7 @@ TEST(an_ended_job_leaves_no_hidden_files_and_no_splits)
 
 T_MAIN(T(built_in_word_count_equals_a_count_in_memory),
        T(commands_give_the_same_result_as_built_ins), T(an_indexer_sees_the_name_of_its_input_file),
+       T(env_replaces_a_variable_that_tasks_have_anyway),
        T(a_map_only_job_keeps_lines_in_order), T(grep_n_counts_lines_of_whole_files),
        T(a_pattern_that_takes_for_ever_fails_its_own_job_and_says_so),
        T(sums_are_exact_and_not_only_counts), T(many_inputs_are_found_with_few_requests),

@@ -159,6 +159,26 @@ TEST(side_inputs_of_any_stage_count_and_so_do_files_that_a_command_names)
     rig_end(&g);
 }
 
+TEST(a_path_in_env_counts)
+{
+    struct rig g;
+    begin(&g);
+    assert_false(runs_in_private(&g, "input: /in\nenv: F=/mnt/kv/in/a\nmap: cat\n"));
+    assert_true(runs_in_private(&g, "input: /in\nenv: F=/mnt/kv/home/notes\nmap: cat\n"));
+    rig_end(&g);
+}
+
+TEST(a_command_may_read_anything_in_a_directory_that_it_names_through_a_mount)
+{
+    struct rig g;
+    begin(&g);
+    assert_true(runs_in_private(&g, "input: /in\nmap: echo /mnt/kv/in\n"));
+    assert_true(runs_in_private(&g, "input: /in\nmap: echo /mnt/kv/in/*.txt\n"));
+    assert_true(runs_in_private(&g, "input: /in\nmap: echo \"/mnt/kv/in/$MR_TASK\"\n"));
+    assert_false(runs_in_private(&g, "input: /in\nmap: echo /in /open/ / /usr/*\n"));
+    rig_end(&g);
+}
+
 TEST(a_job_that_reads_a_private_result_is_private_before_it_starts)
 {
     struct rig g;
@@ -252,6 +272,8 @@ T_MAIN(T(a_job_is_private_if_some_user_cannot_read_an_input_or_reach_it),
        T(the_directories_that_a_link_leads_through_count), T(an_acl_counts_only_if_it_denies),
        T(an_input_with_more_acls_than_are_read_counts_as_closed),
        T(side_inputs_of_any_stage_count_and_so_do_files_that_a_command_names),
+       T(a_path_in_env_counts),
+       T(a_command_may_read_anything_in_a_directory_that_it_names_through_a_mount),
        T(a_job_that_reads_a_private_result_is_private_before_it_starts),
        T(the_error_of_a_later_listing_is_private_if_it_names_a_private_file),
        T(an_update_closes_the_job_but_not_its_output_or_for_those_whom_its_acl_names),
