@@ -2,6 +2,7 @@
 #include "mr/input_privacy.h"
 
 #include <errno.h>
+#include <string.h>
 #include <unistd.h>
 #include "mr/job_acl.h"
 #include "mr/location.h"
@@ -67,6 +68,8 @@ GPtrArray *input_privacy_paths(const struct spec *s)
     for (size_t i = 0; i < ARRAY_LEN(commands); i++)
         if (commands[i] && *commands[i] != '@')
             g_ptr_array_extend_and_steal(paths, spec_command_paths(commands[i]));
+    for (guint i = 0; i < s->env->len; i++)
+        g_ptr_array_extend_and_steal(paths, spec_command_paths(s->env->pdata[i]));
     return paths;
 }
 
@@ -76,7 +79,8 @@ static void passes(void *privacy, const struct volume_location *dir)
 }
 
 /* False: there is nothing that `who` can read, so the way there does not count. */
-static bool add_path(struct input_privacy *p, const struct volume_caller *who, const char *path)
+static bool add_path(struct input_privacy *p, const struct volume_caller *who, const char *path,
+                     bool in_mount)
 {
     struct volume_location at = {0};
     int no = location_follow(p->volume, who, path, passes, p, &at);
@@ -90,15 +94,33 @@ static bool add_path(struct input_privacy *p, const struct volume_caller *who, c
         p->closed = false;
     else
         p->error = no;
+    /* Which files below it a command reads is not known. */
+    p->closed |= no == 0 && in_mount && S_ISDIR(at.attr.mode) && at.attr.ino != FS_ROOT;
     return no == 0;
+}
+
+/* A path with a wildcard or a variable stands for the directory before that; g_free. */
+static char *fixed_part(const char *path)
+{
+    g_autofree char *head = g_strndup(path, strcspn(path, "*?[{$"));
+    return path[strlen(head)] ? g_path_get_dirname(head) : TAKE(head);
+}
+
+/* False: no ending names more than the root. */
+static bool add_endings(struct input_privacy *p, const struct volume_caller *who, const char *path)
+{
+    const char *ending = path;
+    while (ending && !p->error && !add_path(p, who, ending, ending != path))
+        ending = strchr(ending + 1, '/');
+    return ending && ending[1];
 }
 
 void input_privacy_add_paths(struct input_privacy *p, const struct volume_caller *who,
                              const GPtrArray *paths)
 {
     for (guint i = 0; i < paths->len && !p->closed; i++) {
-        const char *ending = paths->pdata[i];
-        while (ending && !p->error && !add_path(p, who, ending))
-            ending = strchr(ending + 1, '/');
+        g_autofree char *fixed = fixed_part(paths->pdata[i]);
+        if (!add_endings(p, who, paths->pdata[i]) && strcmp(fixed, paths->pdata[i]) != 0)
+            (void)add_endings(p, who, fixed);
     }
 }

@@ -178,15 +178,19 @@ int task_judge(struct task *t, const char *command, const char *input, int statu
                       file);
 }
 
+/* A name must not occur twice: programs take the first, and shells the last. */
+static char **set_variable(char **env, const char *assignment)
+{
+    g_auto(GStrv) pair = g_strsplit(assignment, "=", 2);
+    return g_environ_setenv(env, pair[0], pair[1], TRUE);
+}
+
 char **task_env(const struct task *t, char *const *more)
 {
-    GPtrArray *a = g_ptr_array_new();
-    for (char **e = environ; *e; e++)
-        g_ptr_array_add(a, g_strdup(*e));
+    char **env = g_get_environ();
     for (guint i = 0; i < t->spec->env->len; i++)
-        g_ptr_array_add(a, g_strdup(t->spec->env->pdata[i]));
+        env = set_variable(env, t->spec->env->pdata[i]);
     for (; more && *more; more++)
-        g_ptr_array_add(a, g_strdup(*more));
-    g_ptr_array_add(a, NULL);
-    return (char **)g_ptr_array_free(a, FALSE);
+        env = set_variable(env, *more);
+    return env;
 }
