@@ -83,7 +83,7 @@ void mr_service_get_figures(const struct mr_service *s, struct mr_figures *ret);
 /* Whether this node can confine commands, as its start has found out. */
 enum mr_confinement {
     MR_CONFINES,
-    MR_IN_CONTAINER,   /* It is root, but may not make mounts. Commands see all that it sees. */
+    MR_IN_CONTAINER,   /* Root in a container that may not make mounts. Commands see all that it sees. */
     MR_CANNOT_CONFINE, /* Commands fail, unless `job-access` is `all`. */
 };
 /* *ret_cause lives as long as s, and explains the last two. Any thread. */

@@ -5,8 +5,8 @@
  * qemu-user refuses CLONE_PARENT, by which `raftfs-task start` makes each task. This native program
  * does that part, and then executes the real one, which has the same path with ".emulated" after it.
  *
- * qemu-user also lacks the calls that confine a task. Without CAP_SYS_ADMIN, the node takes itself to be
- * in a container, and runs commands all the same.
+ * qemu-user also lacks the calls that confine a task. Without CAP_SYS_ADMIN, the node finds that it may
+ * not make mounts, and the tests let it run commands all the same.
  */
 #include <glib.h>
 #include <linux/capability.h>

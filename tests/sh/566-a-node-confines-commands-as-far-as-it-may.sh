@@ -17,11 +17,12 @@ printf 'cat "$(realpath "$0")" | wc -l\n' >mnt/script.sh
 
 start_under() { # COMMAND...
     "$@" raftfsd -c "$T/cluster/n1.conf" >>n1.log 2>&1 &
-    # shellcheck disable=SC2034
     pid_1=$! nodes="$nodes $!"
     kill_at_end $!
     wait_for 30 ctl status || fail "the node does not start"
 }
+start_in_container() { start_under unshare --pid --kill-child --mount-proc setpriv --bounding-set -sys_admin; }
+end_container() { pkill -P "$pid_1" && wait "$pid_1" || fail "the node does not end"; }
 uses_loopback="perl -MIO::Socket -le '\$s = IO::Socket::INET->new(LocalAddr => q(127.0.0.1:7000), Listen => 1);\
  print q(connected) if IO::Socket::INET->new(q(127.0.0.1:7000))'"
 
@@ -30,26 +31,35 @@ node_end 1
 start_under setpriv --bounding-set -net_admin
 job_prints "- connected" unit "$(rights_at /srv); $uses_loopback"
 
-say "root that may not make mounts"
+say "root that may not make mounts, on the machine itself"
 node_end 1
-start_under setpriv --bounding-set -sys_admin
+if [ "$(readlink /proc/self/ns/pid)" = 'pid:[4026531836]' ]; then
+    start_under setpriv --bounding-set -sys_admin
+    printf 'input: /in\nmap: cat\n' >mnt/jobs/hardened.job
+    timeout 100 grep ^failed mnt/jobs/hardened/wait || fail "the command has run"
+    grep -F 'set job-access all' mnt/jobs/hardened/error || fail "$(cat mnt/jobs/hardened/error)"
+    node_end 1
+fi
+
+say "the same in a container"
+start_in_container
 job_prints "r 1" container "$(rights_at /srv); sh script.sh" "files: /script.sh"
 open_dir=$(readlink cluster/n1/mr/open-dir) || fail "no directory for tasks"
 ! flock -n "$open_dir" true || fail "systemd-tmpfiles would remove $open_dir when it is old"
-node_end 1
+end_container
 [ ! -e "$open_dir" ] || fail "$open_dir is left"
 
 say "the same, with its data on a mount of its own"
 mount --bind cluster cluster || fail "mount"
-start_under setpriv --bounding-set -sys_admin
+start_in_container
 job_prints 1 volume "sh script.sh" "files: /script.sh"
-node_end 1
+end_container
 
 say "the same, where no program runs in /var/tmp"
 mount --bind -o noexec /var/tmp /var/tmp || fail "mount"
-start_under setpriv --bounding-set -sys_admin
+start_in_container
 job_prints ran noexec "cp /bin/echo .; ./echo ran"
-node_end 1
+end_container
 umount /var/tmp cluster || fail "unmount"
 
 say "an ordinary user"

@@ -13,7 +13,7 @@ static void judge_confinement(const struct health_view *v, GArray *ret)
         if (n->reply && status_counter(n->reply, "commands_unconfined", 0))
             findings_add(
                 ret, HEALTH_WELL, "job-confinement", n->node,
-                "n%u may not make mounts, as in a container, so the commands of jobs can use "
+                "n%u may not make mounts in its container, so the commands of jobs can use "
                 "all its files and its network; give it CAP_SYS_ADMIN, or accept that with: "
                 "raftfsctl set job-access all",
                 n->node);

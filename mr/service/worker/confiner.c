@@ -89,6 +89,15 @@ int confiner_try_again(struct mr_service *s, struct fork_server *server, bool ne
 
 /* --- life ------------------------------------------------------------------------------------- */
 
+/* A hardened unit refuses mounts too, but leaves the node among the machine's processes. Linux gives their
+ * namespace a fixed inode (PROC_PID_INIT_INO). */
+static bool is_in_container(void)
+{
+    const ino_t of_machine = 0xEFFFFFFC;
+    struct stat st;
+    return stat("/proc/self/ns/pid", &st) == 0 && st.st_ino != of_machine;
+}
+
 static enum mr_confinement find_state(const struct mr_service *s, struct errmsg *cause)
 {
     if (s->o.private_store && s->own_uid != 0) /* It runs only its user's jobs. */
@@ -99,7 +108,8 @@ static enum mr_confinement find_state(const struct mr_service *s, struct errmsg 
     fork_server_destroy(server);
     if (rc == 0)
         return MR_CONFINES;
-    return rc == -ERR_DENIED && s->own_uid == 0 ? MR_IN_CONTAINER : MR_CANNOT_CONFINE;
+    return rc == -ERR_DENIED && s->own_uid == 0 && is_in_container() ? MR_IN_CONTAINER
+                                                                     : MR_CANNOT_CONFINE;
 }
 
 struct confiner *confiner_create(struct mr_service *s)

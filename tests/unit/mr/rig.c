@@ -176,8 +176,9 @@ void rig_restart(struct rig *r, unsigned node)
     };
     struct mr_service *s;
     T_OK_MSG(mr_service_create(&o, &s, &msg), &msg);
-    lacks_namespaces =
-        geteuid() != 0 && mr_service_confinement(s, &(const char *){0}) == MR_CANNOT_CONFINE;
+    const char *cause;
+    lacks_namespaces = mr_service_confinement(s, &cause) == MR_CANNOT_CONFINE &&
+                       (geteuid() != 0 || g_str_has_prefix(cause, "making mounts"));
     T_OK_MSG(mr_service_start(s, &msg), &msg);
     pthread_rwlock_wrlock(&nodes_lock);
     r->node[node] = s;
