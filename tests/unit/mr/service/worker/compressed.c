@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Jobs that read compressed files. tests/sh/531 has those of the usual tools. */
 #include <bzlib.h>
+#include "mr/base/expansion.h"
 #include "mr/service/worker/compress.h"
 #include "mr/task/io/decompress.h"
 #include "tests/unit/mr/rig.h"
@@ -35,6 +36,24 @@ static GString *random_members(struct rng *r, GByteArray *file)
         add_member(file, text->str + at, n);
     }
     return text;
+}
+
+TEST(even_tiny_splits_count_their_text_if_they_expand_too_far)
+{
+    struct rig g;
+    g_autoptr(GByteArray) file = g_byte_array_new();
+    g_autofree char *newlines = g_strnfill(KIB(64), '\n');
+    for (unsigned i = 0; i < 32; i++)
+        add_member(file, newlines, KIB(64));
+    rig_begin(&g, 1);
+    rig_write(&g, "/a.bz2", (const char *)file->data, file->len);
+    T_OK(rig_submit(&g, "x", "input: /a.bz2\nsplit: 1K\nmap: wc -l\n"));
+    T_OK(rig_submit(&g, "y", "input: /a.bz2\nsplit: 1K\nmap: wc -l\nexpansion: 5000\n"));
+    assert_string_equal(rig_wait(&g, "x"), "done");
+    assert_string_equal(rig_wait(&g, "y"), "done");
+    assert_int_equal(rig_counter(&g, "x", EXPANSION_COUNTER), MIB(2));
+    assert_int_equal(rig_counter(&g, "y", EXPANSION_COUNTER), 0);
+    rig_end(&g);
 }
 
 TEST(each_line_of_a_file_that_is_cut_between_members_is_read_once)
