@@ -16,32 +16,22 @@
 #define EXPANSION_OTHERS     1000
 #define EXPANSION_ANY        UINT32_MAX
 
-struct expansion {
-    uint32_t ratio;
-    uint64_t free_bytes;
-};
+#define EXPANSION_REMEDY "(if that is expected, write expansion: any)"
 
-/* ratio: that of the spec, or 0. */
-static inline struct expansion expansion_of(enum compression c, uint32_t ratio, uint64_t free_bytes)
+/* No task sees all of a file that is split. So a split that exceeds the ratio counts its text, and those of a stage
+ * have EXPANSION_FREE_BYTES together. */
+#define EXPANSION_COUNTER      "raftfs\toverexpanded-bytes"
+#define EXPANSION_SPLITS_ERROR "compressed input expands too far " EXPANSION_REMEDY
+
+/* own: the ratio of the spec, or 0. */
+static inline uint32_t expansion_ratio(enum compression c, uint32_t own)
 {
     const bool is_weak = c == COMPRESSION_GZ || c == COMPRESSION_LZ4;
-    return (struct expansion){ratio     ? ratio
-                              : is_weak ? EXPANSION_GZ_LZ4
-                                        : EXPANSION_OTHERS,
-                              free_bytes};
-}
-
-/* For a split of `length` bytes in a file of `size`. No task sees all the text, so each has its share of the free
- * bytes. But a monotonous stretch in a large log must pass: it has to fill the split, and a tenth of those bytes. */
-static inline void expansion_share(struct expansion *x, uint64_t length, uint64_t size)
-{
-    const double all = (double)x->free_bytes;
-    const double share = all * (double)length / (double)MAX(size, 1);
-    x->free_bytes = (uint64_t)CLAMP(MAX(share, (double)length * x->ratio), all / 10, all);
+    return own ? own : is_weak ? EXPANSION_GZ_LZ4 : EXPANSION_OTHERS;
 }
 
 /* packed: the bytes from which this much text has come. */
-static inline bool expansion_exceeded(const struct expansion *x, uint64_t packed, uint64_t text)
+static inline bool expansion_exceeds(uint32_t ratio, uint64_t packed, uint64_t text)
 {
-    return x->ratio != EXPANSION_ANY && text > x->free_bytes && text / x->ratio > packed;
+    return ratio != EXPANSION_ANY && text / ratio > packed;
 }

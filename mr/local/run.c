@@ -240,7 +240,7 @@ static int run_stage(struct run *r)
         rc = run_tasks(r, &p);
     plan_finish(&p);
     close_fd(&r->sections);
-    r->sections_end = r->skipped = 0;
+    r->sections_end = r->skipped = r->overexpanded = 0;
     r->first_header = BYTES_NONE;
     column_map_finish(&r->columns);
     remarks_finish(&r->remarks);

@@ -31,6 +31,7 @@ struct run {
     unsigned headers_due;      /* for parts that have ended before there was one */
     int part;                  /* where the task writes, if not straight to standard output; -1 */
     uint64_t skipped;          /* records, of this stage */
+    uint64_t overexpanded;     /* bytes, of this stage (EXPANSION_COUNTER) */
     GHashTable *moved;         /* for local_move_files */
     bool move_failed;
     struct errmsg *msg;

@@ -13,6 +13,7 @@
 #include <unistd.h>
 #include "cluster/base/fd.h"
 #include "mr/base/escape.h"
+#include "mr/base/expansion.h"
 #include "mr/base/stage_warnings.h"
 #include "mr/glob.h"
 #include "mr/service/header_row.h"
@@ -183,10 +184,17 @@ void run_print_stage_warnings(const struct run *r)
             print_warning(r, x.text);
 }
 
+/* The value in the frame if it is this counter, else 0. */
+static uint64_t count_in(enum task_frame type, struct bytes b, const char *name)
+{
+    const bool is_it =
+        type == TASK_COUNTER && b.n > 8 && bytes_eq(bytes_of(b.p + 8, b.n - 8), bytes_str(name));
+    return is_it ? get_le64(b.p) : 0;
+}
+
 static int take_frame(struct run *r, const struct task *t, enum task_frame type, struct bytes b,
                       int rc)
 {
-    struct bytes skipped = bytes_str(TASK_SKIPPED_COUNTER);
     if (type == TASK_BATCH && !r->move_failed && move_files(r, t, TASK_BATCH_DIR) < 0) {
         r->move_failed = true;
         kill(task_pid, SIGTERM);
@@ -196,10 +204,12 @@ static int take_frame(struct run *r, const struct task *t, enum task_frame type,
     if (type == TASK_DONE && r->skipped > r->spec->skip_bad)
         return errmsg_set(r->msg, -ERR_FAILED, "more than %u records are bad (skip-bad)",
                           r->spec->skip_bad);
+    if (type == TASK_DONE && r->overexpanded > EXPANSION_FREE_BYTES)
+        return errmsg_set(r->msg, -ERR_TOO_BIG, "%s: " EXPANSION_SPLITS_ERROR, t->name);
     if (type == TASK_DONE)
         return 0;
-    if (type == TASK_COUNTER && b.n > 8 && bytes_eq(bytes_of(b.p + 8, b.n - 8), skipped))
-        r->skipped += get_le64(b.p);
+    r->skipped += count_in(type, b, TASK_SKIPPED_COUNTER);
+    r->overexpanded += count_in(type, b, EXPANSION_COUNTER);
     if (type == TASK_COUNTER && b.n > 8)
         take_remark(r, bytes_of(b.p + 8, b.n - 8));
     if (type == TASK_HEADER)

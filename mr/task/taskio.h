@@ -54,9 +54,8 @@ enum task_frame {
     TASK_SEGMENT = 'f',     /* u64 offset, u64 length, path: a piece of a file begins */
     /* The first bytes of the file, as stored. It comes first in a segment that is part of a table. */
     TASK_HEAD = 'h',
-    /* u64 length of the split, u64 size of the file, u8 whether that has grown since it was pinned. It precedes the
-     * data of a compressed file that is split or has grown. Not under the old rules. */
-    TASK_PACKED = 'w',
+    /* It precedes the data of a compressed file that has grown since it was pinned. Not under the old rules. */
+    TASK_GROWN = 'w',
     TASK_DATA = 'd', /* bytes of it: whole lines all in all, or whole members if it is compressed */
     /* u8 whether the file goes on after that: the data that follows only completes the last line */
     TASK_REST = 'l',
@@ -104,7 +103,6 @@ enum task_item {
 #define TASK_UNFINISHED_COUNTER "raftfs\tskipped-unfinished-records"
 
 #define TASK_ATTRIBUTES_BYTES 12
-#define TASK_PACKED_BYTES     17
 #define TASK_RUN_HEAD 16 /* An older worker sends no more, and may run this program after an upgrade. */
 #define TASK_RUN_BYTES 20
 #define TASK_MAP_FILES_MAX 240 /* One message carries 253 descriptors at most. */

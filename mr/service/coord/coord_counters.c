@@ -2,6 +2,7 @@
 /* The counters in a job's record: what the listing has skipped, and the sums over the winners. */
 #include "mr/service/coord/incremental.h"
 #include "mr/base/escape.h"
+#include "mr/base/expansion.h"
 #include "mr/base/remarks.h"
 #include "mr/finished_files.h"
 #include "mr/stage.h"
@@ -104,6 +105,21 @@ const char *coord_find_doubt(struct coord *c, const struct coord_job *j)
     g_autoptr(GString) shown = g_string_new(NULL);
     escape_line(shown, bytes_str(doubt));
     return arena_strdup(&c->arena, shown->str);
+}
+
+const char *coord_find_expansion(struct coord *c, const struct coord_job *j)
+{
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < j->rec.maps; i++) {
+        const struct task_record *t = &j->maps[i].rec;
+        bytes += t->winner ? counters_get(t->counters, t->n_counters, EXPANSION_COUNTER, 0) : 0;
+        if (bytes <= EXPANSION_FREE_BYTES)
+            continue;
+        g_autoptr(GString) input = g_string_new(NULL);
+        escape_line(input, t->input);
+        return arena_printf(&c->arena, "%s: " EXPANSION_SPLITS_ERROR, input->str);
+    }
+    return NULL;
 }
 
 /* Ours come first, so that those of users do not displace them. */

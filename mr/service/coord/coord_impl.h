@@ -134,6 +134,8 @@ NODISCARD int coord_fail_task(struct coord *c, struct coord_job *j, const struct
 /* coord_counters.c. Both change j->rec in memory. The first returns whether it has. */
 bool coord_count_listing(struct coord *c, struct coord_job *j, const uint64_t skipped[GLOB_SKIPS]);
 void coord_count_tasks(struct coord *c, struct coord_job *j); /* at the end of a stage */
+/* Why the splits of compressed files fail the stage (mr/base/expansion.h), or NULL. In c->arena. */
+const char *coord_find_expansion(struct coord *c, const struct coord_job *j);
 /* Once all maps are done: why their remarks fail the stage (mr/base/remarks.h), or NULL. In c->arena. */
 const char *coord_find_doubt(struct coord *c, const struct coord_job *j);
 

@@ -234,6 +234,9 @@ static int job_run_tasks(struct coord *c, struct coord_job *j, bool *ret_again)
         return incremental_has_result(j)
                    ? incremental_fail(c, j, "there are more bad records than skip-bad allows")
                    : coord_fail_skipped(c, j);
+    const char *expansion = coord_find_expansion(c, j);
+    if (expansion)
+        return incremental_fail(c, j, expansion);
     const struct state_task *bad = job_hopeless(c, j);
     if (bad)
         return incremental_fail_task(c, j, bad);

@@ -242,18 +242,12 @@ static int feed_fixed(struct feeder *f, struct volume_file *file, const struct s
     return rc ? rc : feed_bytes(f, file, s, from, to);
 }
 
-/* Tells the task what it cannot see of a compressed file. */
-static int feed_packed(struct feeder *f, const struct split_record *s)
+/* In a compressed file only the task can find the last record. */
+static int tell_growth(struct feeder *f, const struct split_record *s)
 {
-    uint8_t p[TASK_PACKED_BYTES];
     bool grown = false;
-    int rc = feed_has_grown(f, s, &grown);
-    if (rc < 0 || f->a->spec->old_rules || (!grown && s->end - s->start == s->size))
-        return rc;
-    put_le64(p, s->end - s->start);
-    put_le64(p + 8, s->size);
-    p[16] = grown;
-    return feed_frame(f, TASK_PACKED, p, sizeof p);
+    const int rc = feed_has_grown(f, s, &grown);
+    return rc == 0 && grown ? feed_frame(f, TASK_GROWN, NULL, 0) : rc;
 }
 
 /* The members that begin in the split, as bytes. Lines go on from one to the next, so some more members
@@ -271,7 +265,7 @@ int feed_members(struct feeder *f, struct volume_file *file, const struct split_
         no = compressed_split_next(file, p, to + REST, s->size, f->buf, &rest);
     if (no < 0)
         return feed_input_error(f, s, -no);
-    int rc = feed_packed(f, s);
+    int rc = tell_growth(f, s);
     if (rc == 0)
         rc = feed_bytes(f, file, s, from, to);
     if (rc || f->a->sampling || to == s->size)

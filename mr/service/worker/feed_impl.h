@@ -39,7 +39,7 @@ int feed_is_binary(struct feeder *f, struct volume_file *file, const struct spli
 /* feed_grown.c. Whether the file is read as records, and something was appended to it since the pin. */
 int feed_has_grown(struct feeder *f, const struct split_record *s, bool *ret);
 /* Lowers the size and the end of the split if its last record has proved to be unfinished. In a compressed file the
- * task sees to that (TASK_PACKED). */
+ * task sees to that (TASK_GROWN). */
 int feed_trim(struct feeder *f, struct volume_file *file, struct split_record *s);
 
 /* small_inputs.c. Freed with g_free. */

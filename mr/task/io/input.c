@@ -42,19 +42,6 @@ static int read_file_head(struct input *in, enum task_frame *ret_type, size_t *n
     return rc < 0 ? rc : task_read_head(in->t, ret_type, n);
 }
 
-/* The same for a frame TASK_PACKED. */
-static int read_packed(struct input *in, enum task_frame *ret_type, size_t *ret_n)
-{
-    uint8_t p[TASK_PACKED_BYTES];
-    int rc = task_read_body(in->t, p, sizeof p);
-    if (rc < 0)
-        return rc;
-    expansion_share(&in->expansion, get_le64(p), get_le64(p + 8));
-    if (p[16] && !in->held)
-        in->held = held_text_create(in->t->spec, in->at_start);
-    return task_read_head(in->t, ret_type, ret_n);
-}
-
 static int read_piece(struct input *in, size_t n, struct bytes *ret)
 {
     uint8_t p[8];
@@ -91,8 +78,10 @@ static int next_sent(struct input *in, input_reserve *reserve, void *ctx, struct
     int rc = task_read_head(in->t, &type, &n);
     if (rc == 0 && type == TASK_HEAD && !in->file_head.n)
         rc = read_file_head(in, &type, &n);
-    if (rc == 0 && type == TASK_PACKED && n == TASK_PACKED_BYTES)
-        rc = read_packed(in, &type, &n);
+    if (rc == 0 && type == TASK_GROWN && n == 0 && !in->held) {
+        in->held = held_text_create(in->t->spec, in->at_start);
+        rc = task_read_head(in->t, &type, &n);
+    }
     if (rc == 0 && type == TASK_AT && n == 8)
         rc = read_place(in, &type, &n);
     if (rc == 0 && type == TASK_ROW_FOLLOWS && n == 0) {
@@ -146,19 +135,32 @@ static int next_packed(void *ctx, struct bytes *ret)
 /* --- compressed files ------------------------------------------------------------------------- */
 
 /* An archive or a disk image is not read as records, and may well consist of zeros. */
-static int check_expansion(struct input *in)
+static bool is_overexpanded(struct input *in)
 {
     if (in->t->spec->old_rules || in->container ||
-        !expansion_exceeded(&in->expansion, in->packed_bytes, in->text_bytes))
+        !expansion_exceeds(in->ratio, in->packed_bytes, in->text_bytes))
+        return false;
+    if (in->sample && binary_detect(in->sample))
+        in->ratio = EXPANSION_ANY;
+    return in->ratio != EXPANSION_ANY;
+}
+
+static int check_expansion(struct input *in)
+{
+    if (in->text_bytes <= EXPANSION_FREE_BYTES || !is_overexpanded(in))
         return 0;
-    if (in->sample && binary_detect(in->sample)) {
-        in->expansion.ratio = EXPANSION_ANY;
-        return 0;
-    }
     return errmsg_set(&in->t->msg, -ERR_TOO_BIG,
-                      "%s expands to more than %" PRIu32
-                      " times its size (if that is expected, write expansion: any)",
-                      in->path, in->expansion.ratio);
+                      "%s expands to more than %" PRIu32 " times its size " EXPANSION_REMEDY,
+                      in->path, in->ratio);
+}
+
+/* Called when the members of the segment are over, before any that only complete its last line. */
+static void count_expansion(struct input *in)
+{
+    const bool is_split = in->marked || !in->at_start;
+    if (is_split && !in->t->sample && is_overexpanded(in))
+        task_counter(EXPANSION_COUNTER, in->text_bytes);
+    in->text_bytes = 0; /* The end may be met again. */
 }
 
 static int decompress_more(struct input *in, uint8_t *p, size_t n, size_t *ret_n)
@@ -304,6 +306,8 @@ static int next_text(struct input *in, uint8_t *p, size_t *ret_n)
         int rc = in->complete ? 0 : decompress(in, p, &n);
         if (rc > 0 && in->sample)
             binary_sample_add(in->sample, bytes_of(p, n));
+        if (rc == 0 && !in->rest)
+            count_expansion(in);
         if (rc == 0 && !in->container)
             rc = check_binary(in);
         if (rc < 0)
@@ -394,7 +398,7 @@ void input_begin(struct input *in, const char *path, uint64_t offset)
     in->t->first = offset ? PLACE_UNKNOWN : 0;
     in->compression = s.compression;
     in->at_start = !offset;
-    in->expansion = expansion_of(s.compression, in->t->spec->expansion, EXPANSION_FREE_BYTES);
+    in->ratio = expansion_ratio(s.compression, in->t->spec->expansion);
     if (s.compression)
         in->decompressor = decompressor_create(&s);
     if (s.compression && !offset && input_may_be_binary(in->t->spec))

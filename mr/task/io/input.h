@@ -48,7 +48,7 @@ struct input {
     bool complete, cut;           /* the last line is; the file goes on after what is sent */
     bool open_line;               /* the last byte so far was no newline */
     struct binary_sample *sample; /* of the bytes so far; NULL: they are text in any case */
-    struct expansion expansion;
+    uint32_t ratio;               /* to which the text may expand */
     uint64_t packed_bytes, text_bytes; /* so far */
     struct held_text *held;            /* NULL: the file has not grown since it was pinned */
     bool all_held;                     /* that has got all of the text */
