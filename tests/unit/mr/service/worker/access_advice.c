@@ -178,6 +178,33 @@ TEST(too_many_skipped_items_fail_with_the_setting)
     rig_end(&g);
 }
 
+TEST(a_job_whose_items_were_all_skipped_fails_with_the_setting)
+{
+    begin();
+    put_program("@D/count", "wc -l\n");
+    T_CONTAINS(remedy_of("each: line\nskip-bad: 5\nmap: " CONNECT " $1"), SET "network");
+    assert_null(strstr(rig_cat(&g, "x", "error"), "tries:"));
+    expect_cure("each: file\nskip-bad: 5\nmap: sh @D/count <$1", "@D/count");
+    rig_end(&g);
+}
+
+TEST(a_few_items_without_the_network_give_a_warning_with_the_setting)
+{
+    begin();
+    rig_put(&g, "/in", "bad\ngood\n");
+    assert_string_equal(run("each: line\nskip-bad: 1\nmap: [ $1 = good ] || " CONNECT), "done");
+    T_CONTAINS(rig_cat(&g, "x", "status"), SET "network");
+    rig_end(&g);
+}
+
+TEST(a_program_in_a_home_gets_only_its_directory)
+{
+    begin();
+    put_program("@D/home/ann/bin/count", "#!/bin/sh\n");
+    expect_cure("map: @D/home/ann/bin/count", "@D/home/ann/bin");
+    rig_end(&g);
+}
+
 TEST(other_failures_get_no_such_advice)
 {
     begin();

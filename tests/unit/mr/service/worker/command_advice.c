@@ -52,6 +52,18 @@ TEST(a_listed_script_must_be_executable)
     T_CONTAINS(error_of("files: /in\nmap: ./in"), "make /in executable");
 }
 
+TEST(the_dot_of_the_shell_is_no_file)
+{
+    assert_null(strstr(error_of("map: . /none/activate; cat"), "/DIR/."));
+    assert_null(strstr(error_of("map: bash -c 'echo sh: .: not found >&2'; . /none"), "/DIR/."));
+}
+
+TEST(the_home_of_a_command_is_explained)
+{
+    T_CONTAINS(error_of("map: ~/bin/count"), "~ and $HOME are the task's own directory");
+    T_CONTAINS(error_of("map: cat \"$HOME/table\""), "~ and $HOME are the task's own directory");
+}
+
 TEST(other_failures_get_no_such_advice)
 {
     assert_null(strstr(error_of("map: no-such-program m.sh"), "files:"));
