@@ -34,6 +34,8 @@ static const char *suggest_limit(struct arena *a, const struct job_record *j)
         return arena_printf(a, "timeout: %" PRIu64 "m", MAX(6 * s->timeout_ms / 60000, 1));
     if (error_says(j, "needs more memory"))
         return arena_printf(a, "memory: %" PRIu64 "M", s->memory >> 19);
+    if (error_says(j, "set job-access")) /* More tries fail alike, and more skipping loses items. */
+        return NULL;
     if (error_says(j, "bad records"))
         return arena_printf(a, "skip-bad: %u", CLAMP(10 * s->skip_bad, 10, SPEC_SKIP_MAX));
     if (error_says(j, "failed attempt") || error_says(j, "every item failed"))

@@ -7,6 +7,7 @@
  */
 #pragma once
 
+#include <glib.h>
 #include "fs/volume.h"
 
 /* The limit for one attempt and for the whole list. Further records are only counted. */
@@ -20,3 +21,7 @@ NODISCARD int skipped_write(struct volume_file *f, const uint8_t *p, size_t n, u
                             const struct volume_caller *who);
 /* Closes the file, after syncing it if `no` is 0. Returns `no`, or the error of the sync. */
 NODISCARD int skipped_close(struct volume_file *f, int no);
+
+struct coord_job;
+/* Appends a line to a job's error, if tasks have skipped records for want of a path or the network. */
+void skipped_append_remedy(GString *text, const struct coord_job *j);

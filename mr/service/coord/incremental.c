@@ -5,6 +5,7 @@
 #include <string.h>
 #include "cluster/base/clock.h"
 #include "mr/resume.h"
+#include "mr/service/skipped.h"
 
 #define INCREMENTAL_VERSION 1
 #define RETRY_NS            UINT64_C(300000000000) /* until a failed update is retried */
@@ -172,12 +173,14 @@ int incremental_fail_task(struct coord *c, struct coord_job *j, const struct sta
 
 int incremental_fail_doubt(struct coord *c, struct coord_job *j, const char *doubt)
 {
+    g_autoptr(GString) text = g_string_new(doubt);
     if (j->spec->each && coord_skipped(j)) {
+        skipped_append_remedy(text, j);
         (void)!coord_publish_skipped(c, j); /* It only explains the failure. */
         if (j->spec->incremental && !j->rec.ended_ns)
             j->rec.ended_ns = clock_wall_ns();
     }
-    return incremental_fail(c, j, doubt);
+    return incremental_fail(c, j, text->str);
 }
 
 uint64_t incremental_attempts(const struct state_task *t, uint32_t n)

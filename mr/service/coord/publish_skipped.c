@@ -161,6 +161,12 @@ static bool append_remedy(GString *text, const struct state_task *tasks, uint32_
     return false;
 }
 
+void skipped_append_remedy(GString *text, const struct coord_job *j)
+{
+    if (!append_remedy(text, j->maps, j->rec.maps))
+        append_remedy(text, j->reduces, j->rec.reduces);
+}
+
 int coord_fail_skipped(struct coord *c, struct coord_job *j)
 {
     GString *places = g_string_new(NULL), *text = g_string_new(NULL);
@@ -171,8 +177,7 @@ int coord_fail_skipped(struct coord *c, struct coord_job *j)
     if (no == 0)
         g_string_append_printf(text, "\nThey are in /jobs/%.*s/%sskipped.", (int)j->name.n,
                                (const char *)j->name.p, stage_mark(mark, j->rec.epoch));
-    if (!append_remedy(text, j->maps, j->rec.maps))
-        append_remedy(text, j->reduces, j->rec.reduces);
+    skipped_append_remedy(text, j);
     int rc = coord_fail(c, j, text->str);
     g_string_free(places, TRUE);
     g_string_free(text, TRUE);
