@@ -102,7 +102,8 @@ static void add_paths(struct attempt *a, const GArray *all, bool reported, const
         const struct wanted_path *w = &g_array_index(all, struct wanted_path, i);
         if (w->is_reported != reported || !is_withheld(a, w, errors))
             continue;
-        g_autofree char *scope = wanted_path_scope(w);
+        g_autofree char *home = shown_paths_expand_home("~", a->who.reads.uid);
+        g_autofree char *scope = wanted_path_scope(w, home);
         const bool is_added = scope && job_access_add(&d->added, scope, w->is_written);
         if (!d->has_path && (is_added || reported))
             name_path(d, w);

@@ -64,14 +64,26 @@ static char *advise_word(struct attempt *a, const char *word, const char *name)
         found ? found : base, base);
 }
 
+/* The shell expands it, and then complains of a path in the task's directory. */
+static bool is_missing_in_home(const char *word, const char *errors)
+{
+    const char *rest = strchr(word, '/');
+    return (g_str_has_prefix(word, "~/") || g_str_has_prefix(word, "$HOME/") ||
+            g_str_has_prefix(word, "${HOME}/")) &&
+           rest[1] && g_utf8_validate(rest, -1, NULL) && is_reported_missing(errors, rest + 1);
+}
+
 static char *advise_relative(struct attempt *a, const char *command, const char *errors)
 {
     g_auto(GStrv) words = g_strsplit_set(command, WORD_ENDS, -1);
     char *advice = NULL;
     unsigned lookups = 0;
     for (char **w = words; *w && !advice && lookups < LOOKUPS_MAX; w++) {
+        if (is_missing_in_home(*w, errors))
+            return g_strdup("~ and $HOME are the task's own directory, not your home: list the "
+                            "file in \"files\", or write its whole path");
         const char *name = g_str_has_prefix(*w, "./") ? *w + 2 : *w;
-        if (!*name || *name == '/' || !g_utf8_validate(name, -1, NULL) ||
+        if (!name[strspn(name, ".")] || *name == '/' || !g_utf8_validate(name, -1, NULL) ||
             !is_reported_missing(errors, name))
             continue;
         lookups++;

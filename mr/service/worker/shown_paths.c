@@ -44,8 +44,8 @@ static void add_matches(GPtrArray *to, const char *path, const char *pattern)
             g_ptr_array_add(to, g_build_filename(path, name, NULL));
 }
 
-/* NULL if the user has no home on this node. Accounts without one often name "/". */
-static char *expand_home(const char *path, uint32_t uid)
+/* Accounts without a home often name "/". */
+char *shown_paths_expand_home(const char *path, uint32_t uid)
 {
     struct passwd pw, *found = NULL;
     char buf[PASSWD_BYTES];
@@ -58,7 +58,8 @@ static char *expand_home(const char *path, uint32_t uid)
 
 static void add_allowed(struct shown_paths *p, const struct job_path *allowed, uint32_t uid)
 {
-    char *path = *allowed->path == '~' ? expand_home(allowed->path, uid) : g_strdup(allowed->path);
+    char *path = *allowed->path == '~' ? shown_paths_expand_home(allowed->path, uid)
+                                       : g_strdup(allowed->path);
     if (path)
         g_ptr_array_add(allowed->writable ? p->writable : p->read_only, path);
 }

@@ -20,3 +20,5 @@ void shown_paths_finish(struct shown_paths *p);
 enum shown shown_paths_find(const struct shown_paths *p, const char *path);
 /* Adds them to the arguments of raftfs-task. */
 void shown_paths_add_arguments(const struct shown_paths *p, GPtrArray *argv);
+/* Replaces the ~ that `path` begins with; g_free. NULL if the user has no home on this node. */
+char *shown_paths_expand_home(const char *path, uint32_t uid);

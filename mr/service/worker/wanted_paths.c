@@ -19,7 +19,7 @@
 #define TOO_WIDE    "^/(tmp|var(/tmp|/lib|/run)?|home|run(/user)?|dev(/shm)?|(proc|sys)(/.*)?)?$"
 #define NOT_WRITTEN "^/(usr|etc|s?bin|lib[^/]*|boot|nix|gnu|snap)(/|$)"
 /* A path is not widened to one of these just because its neighbours may be needed, too. */
-#define PERSONAL "^/(root|home/[^/]+|run/user/[^/]+|mnt|media|srv)$"
+#define PERSONAL "^/(root|(.*/)?(home|users)/[^/]+|run/user/[^/]+|mnt|media|srv)$"
 #define SCRIPT   "\\.(py|sh|pl|rb|js|r|jar|so)$"
 
 static bool matches(const char *pattern, const char *text)
@@ -128,31 +128,33 @@ GArray *wanted_paths_find(const struct failed_command *c)
 
 /* --- what to allow ---------------------------------------------------------------------------- */
 
-static bool may_widen_to(const char *dir)
+static bool may_widen_to(const char *dir, const char *home)
 {
-    return !matches(TOO_WIDE, dir) && !matches(PERSONAL, dir);
+    return !matches(TOO_WIDE, dir) && !matches(PERSONAL, dir) && !(home && path_is_within(home, dir));
 }
 
-/* A program in PREFIX/bin needs the rest of PREFIX. */
-static char *installation_of(const char *path)
+/* A program in PREFIX/bin needs the rest of PREFIX, unless that is a home or the like. */
+static char *installation_of(const char *path, const char *home)
 {
     g_autofree char *dir = g_strconcat(path, "/", NULL);
     const char *bin = g_strrstr(dir, "/bin/");
     g_autofree char *prefix = bin && bin > dir ? g_strndup(dir, (gsize)(bin - dir)) : NULL;
-    return prefix && may_widen_to(prefix) ? g_steal_pointer(&prefix) : NULL;
+    if (!prefix)
+        return NULL;
+    return may_widen_to(prefix, home) ? g_steal_pointer(&prefix) : g_strconcat(prefix, "/bin", NULL);
 }
 
-char *wanted_path_scope(const struct wanted_path *w)
+char *wanted_path_scope(const struct wanted_path *w, const char *home)
 {
     g_autofree char *dir = g_path_get_dirname(w->path);
     if (matches(TOO_WIDE, w->path) || (w->is_written && matches(NOT_WRITTEN, w->path)))
         return NULL;
     if (w->is_written) /* The file need not exist yet. */
         return g_strdup(w->is_pattern || matches(TOO_WIDE, dir) ? w->path : dir);
-    char *installation = installation_of(w->path);
+    char *installation = installation_of(w->path, home);
     if (installation)
         return installation;
     /* A script imports its neighbours, and the next item names another file. */
     const bool has_neighbours = matches(SCRIPT, w->path) || w->from == WANTED_BY_ERRORS;
-    return g_strdup(has_neighbours && may_widen_to(dir) ? dir : w->path);
+    return g_strdup(has_neighbours && may_widen_to(dir, home) ? dir : w->path);
 }

@@ -29,7 +29,8 @@ struct failed_command {
 
 /* Of struct wanted_path, each path once; g_array_unref. Some may be visible to the command. */
 GArray *wanted_paths_find(const struct failed_command *c);
-/* The path itself or a directory above it, for `job-access`; g_free. NULL: that would open too much, such as /tmp. */
-char *wanted_path_scope(const struct wanted_path *w);
+/* The path itself or a directory above it, for `job-access`; g_free. NULL: that would open too much, such as /tmp.
+ * `home` is that of the job's user, or NULL. */
+char *wanted_path_scope(const struct wanted_path *w, const char *home);
 /* Each attempt has such a directory of its own. */
 bool wanted_path_is_temporary(const struct wanted_path *w);
