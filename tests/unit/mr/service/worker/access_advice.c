@@ -205,6 +205,22 @@ TEST(a_program_in_a_home_gets_only_its_directory)
     rig_end(&g);
 }
 
+TEST(a_failure_with_a_known_cause_is_not_advised_to_be_accepted)
+{
+    begin();
+    put_program("@D/table", "a\n");
+    static const char *const specs[] = {"map: grep -f none | wc -l", "map: cat @D/table | wc -l",
+                                        "map: LC_ALL=C /bin/grep -E '(' | wc -l",
+                                        ("map: " CONNECT " | wc -l"), ("map: grep a; " CONNECT)};
+    for (size_t i = 0; i < ARRAY_LEN(specs); i++) {
+        assert_string_equal(run(specs[i]), "failed");
+        assert_null(strstr(rig_cat(&g, "x", "error"), "ok-exit"));
+    }
+    assert_string_equal(run("map: grep /usr/none"), "failed");
+    T_CONTAINS(rig_cat(&g, "x", "error"), "ok-exit");
+    rig_end(&g);
+}
+
 TEST(other_failures_get_no_such_advice)
 {
     begin();
