@@ -9,6 +9,7 @@
 #include <unistd.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/fd.h"
+#include "mr/base/exit_advice.h"
 #include "mr/task/confine/confine.h"
 #include "mr/task/process/missing_paths.h"
 #include "mr/task/process/pipe_guard.h"
@@ -173,9 +174,12 @@ int task_judge(struct task *t, const char *command, const char *input, int statu
     t->exit_code = WEXITSTATUS(status);
     t->fatal = t->exit_code == 126 || t->exit_code == 127;
     g_autofree char *part = pipe_guard_explain(t->spec, command, status);
-    return errmsg_set(&t->msg, -ERR_FAILED, "exit status %d%s%s%s%s%s", t->exit_code, part,
-                      exit_hint(*part ? "" : command, t->exit_code), confine_network_hint(), at,
-                      file);
+    const char *cause = confine_network_hint();
+    errmsg_set(&t->msg, -ERR_FAILED, "exit status %d%s%s%s%s%s", t->exit_code, part,
+               exit_hint(*part ? "" : command, t->exit_code), cause, at, file);
+    if (*cause)
+        exit_advice_remove(t->msg.text);
+    return -ERR_FAILED;
 }
 
 /* A name must not occur twice: programs take the first, and shells the last. */

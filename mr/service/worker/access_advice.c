@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include "cluster/base/job_access.h"
+#include "mr/base/exit_advice.h"
 #include "mr/base/path_within.h"
 #include "mr/base/remarks.h"
 #include "mr/service/remedy.h"
@@ -29,6 +30,7 @@ struct advice {
     GString *facts;
     struct job_access added;
     bool has_path;
+    bool is_reported; /* the command has complained of that path */
 };
 
 static bool says(const char *pattern, const char *text)
@@ -93,6 +95,7 @@ static void name_path(struct advice *d, const struct wanted_path *w)
             : "commands do not see the node's %s%s: put it into raftfs, and list it in \"files\"",
         name, strlen(w->path) > NAME_BYTES ? "..." : "");
     d->has_path = true;
+    d->is_reported = w->is_reported;
 }
 
 static void add_paths(struct attempt *a, const GArray *all, bool reported, const char *errors,
@@ -154,9 +157,10 @@ static char *with_setting(const struct advice *d, const struct job_access *prese
     return g_strdup_printf("%s%s allow it with raftfsctl set job-access", d->facts->str, who);
 }
 
-/* errors is NULL if no command has failed. NULL: confinement is not to blame. */
-static char *advise(struct attempt *a, const char *errors, size_t room)
+/* errors is NULL if no command has failed. NULL: confinement is not to blame. *ret_is_sure: it is more than a guess. */
+static char *advise(struct attempt *a, const char *errors, size_t room, bool *ret_is_sure)
 {
+    *ret_is_sure = false;
     if (!attempt_is_confined(a))
         return NULL;
     g_autoptr(GString) facts = g_string_new(NULL);
@@ -170,13 +174,19 @@ static char *advise(struct attempt *a, const char *errors, size_t room)
     char *text = d.added.network || d.added.n_paths ? with_setting(&d, attempt_access(a), room)
                  : facts->len                       ? g_strdup(facts->str)
                                                     : NULL;
+    *ret_is_sure = d.is_reported || d.added.network;
     job_access_finish(&d.added);
     return text;
 }
 
 void attempt_advise_access(struct attempt *a, const char *errors, GString *reason)
 {
-    g_autofree char *advice = advise(a, errors, ERROR_BYTES);
+    bool is_sure;
+    g_autofree char *advice = advise(a, errors, ERROR_BYTES, &is_sure);
+    if (is_sure) {
+        exit_advice_remove(reason->str);
+        g_string_truncate(reason, strlen(reason->str));
+    }
     if (advice)
         g_string_append_printf(reason, REMEDY_MARK "%s", advice);
 }
@@ -184,7 +194,7 @@ void attempt_advise_access(struct attempt *a, const char *errors, GString *reaso
 void attempt_warn_of_access(struct attempt *a, const char *errors)
 {
     struct remarks r CLEANUP(remarks_finish) = {0};
-    g_autofree char *advice = advise(a, a->skipped->len ? errors : NULL, REMARK_BYTES);
+    g_autofree char *advice = advise(a, a->skipped->len ? errors : NULL, REMARK_BYTES, &(bool){0});
     if (!advice)
         return;
     remarks_add(&r, REMARK_WARNING, REMEDY_TOPIC, "%s", advice);

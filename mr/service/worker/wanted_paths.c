@@ -130,7 +130,8 @@ GArray *wanted_paths_find(const struct failed_command *c)
 
 static bool may_widen_to(const char *dir, const char *home)
 {
-    return !matches(TOO_WIDE, dir) && !matches(PERSONAL, dir) && !(home && path_is_within(home, dir));
+    return !matches(TOO_WIDE, dir) && !matches(PERSONAL, dir) &&
+           !(home && path_is_within(home, dir));
 }
 
 /* A program in PREFIX/bin needs the rest of PREFIX, unless that is a home or the like. */
@@ -141,7 +142,8 @@ static char *installation_of(const char *path, const char *home)
     g_autofree char *prefix = bin && bin > dir ? g_strndup(dir, (gsize)(bin - dir)) : NULL;
     if (!prefix)
         return NULL;
-    return may_widen_to(prefix, home) ? g_steal_pointer(&prefix) : g_strconcat(prefix, "/bin", NULL);
+    return may_widen_to(prefix, home) ? g_steal_pointer(&prefix)
+                                      : g_strconcat(prefix, "/bin", NULL);
 }
 
 char *wanted_path_scope(const struct wanted_path *w, const char *home)

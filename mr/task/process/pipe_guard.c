@@ -328,6 +328,14 @@ bool pipe_guard_succeeded(const struct spec *spec, int status)
            spec_exit_ok(spec, WEXITSTATUS(status));
 }
 
+/* With these, only the status 1 says that nothing was found. */
+static bool is_grep(const struct guarded *c)
+{
+    g_autofree char *text = g_strndup(c->text, c->n);
+    return g_regex_match_simple("^\\s*(\\w+=\\S*\\s+)*(\\S*/)?(\\w*grep|rg)\\s", text, G_REGEX_RAW,
+                                0);
+}
+
 char *pipe_guard_explain(const struct spec *spec, const char *text, int status)
 {
     const guint number = (guint)status >> NUMBER_SHIFT;
@@ -342,7 +350,7 @@ char *pipe_guard_explain(const struct spec *spec, const char *text, int status)
         g_string_append(s, c->n > SHOWN_MAX ? "...\"" : "\"");
         if (code == 1 && c->last_owns_1) {
             g_string_append(s, " (if that is no failure, write it as { COMMAND || true; })");
-        } else if (code < 126) {
+        } else if (code < 126 && !(code == 2 && is_grep(c))) {
             g_string_append(s, " (if that is no failure, write ok-exit:");
             for (int other = 0; other <= UINT8_MAX; other++)
                 if (other == code || spec_exit_ok(spec, other))
