@@ -86,8 +86,16 @@ static bool decompresses_input(const struct spec *s)
 int compressed_split_check(const struct spec *s, const GArray *files, struct errmsg *msg)
 {
     bool twice = !s->each && decompresses_input(s);
+    const bool never = !s->old_rules && !s->each && input_is_verbatim(s) && s->map_reads_text &&
+                       !pipeline_decompresses(s->map.text);
     for (guint i = 0; i < files->len; i++) {
         const struct glob_file *f = &g_array_index(files, struct glob_file, i);
+        if (never && compression_of(bytes_str(f->path)))
+            return errmsg_set(msg, -ERR_CONFIG,
+                              "input: %s stays compressed with split: file, but the command seems "
+                              "to read lines (write split: 1T; if that is meant, end the command "
+                              "with the comment # MR_INPUT)",
+                              f->path);
         if (!input_compression(s, bytes_str(f->path)))
             continue;
         if (!f->size)

@@ -20,5 +20,6 @@ NODISCARD int compressed_split_next(struct volume_file *f, enum compression p, u
  * binary file counts as a container. */
 void compressed_split_probe(struct volume *v, const struct volume_caller *who, uint64_t size,
                             bool detect, bool binary, GArray *files);
-/* -ERR_CONFIG: a file that is compressed, by its name, is empty or would be decompressed twice. */
+/* -ERR_CONFIG: a file that is compressed, by its name, is empty, would be decompressed twice, or would reach
+ * a filter of lines as it is. */
 NODISCARD int compressed_split_check(const struct spec *s, const GArray *files, struct errmsg *msg);

@@ -103,6 +103,12 @@ gives 'found found found' 'input: /a.tar /a.tar.gz /log.gz' 'map: grep -a found 
 gives found 'input: /a.tar' 'split: file' 'map: grep -a found'
 gives found 'input: /a.tar.gz' 'split: file' 'map: zcat | grep -a found'
 
+say "a filter gets a file that stays compressed"
+fails_with 'write split: 1T' 'input: /log.gz' 'split: file' 'map: wc -l'
+gives 2 'input: /log.gz' 'split: 1T' 'map: wc -l'
+gives "$(wc -l <log.gz)" 'input: /log.gz' 'split: file' 'map: wc -l # MR_INPUT'
+gives "$(wc -c <log.gz)" 'input: /log.gz' 'split: file' 'map: wc -c'
+
 say "a binary file is split between its members"
 head -c 300000 /dev/urandom | bzip2 >member && yes member | head -n 80 | xargs cat >big.bz2 || fail "bzip2"
 fails_with 'write split: 1T; or split: 16M' 'input: /big.bz2' 'map: wc -c'
