@@ -144,6 +144,9 @@ TEST(env_replaces_a_variable_that_tasks_have_anyway)
     T_OK(rig_submit(&g, "x", "input: /in\nenv: LC_ALL=C.UTF-8\nmap: wc -m\n"));
     assert_string_equal(rig_wait(&g, "x"), "done");
     assert_string_equal(rig_output(&g, "x"), "5\n");
+    T_OK(rig_submit(&g, "x", "input: /in\neach: file\nenv: HOME=/opt\nmap: printenv HOME | cat\n"));
+    assert_string_equal(rig_wait(&g, "x"), "done");
+    assert_string_equal(rig_output(&g, "x"), "/opt\n");
     rig_end(&g);
 }
 
