@@ -65,12 +65,19 @@ int run_dir_isolate(struct run_dir *d)
     return move_side_inputs(d);
 }
 
+/* A value that is not the task's own comes from the spec, and stays. */
+static char **replace_default(char **env, const char *name, const char *value)
+{
+    return g_environ_setenv(env, name, value,
+                            g_strcmp0(g_environ_getenv(env, name), g_getenv(name)) == 0);
+}
+
 char **run_dir_environment(const struct run_dir *d, char **env)
 {
-    if (d->isolated) { /* The spec's own values come later in `env`, so the shell takes those. */
+    if (d->isolated) {
         g_autofree char *work = g_build_filename(d->base, RUN_DIR_WORK, NULL);
-        env = g_environ_setenv(env, "HOME", work, TRUE);
-        env = g_environ_setenv(env, "TMPDIR", work, TRUE);
+        env = replace_default(env, "HOME", work);
+        env = replace_default(env, "TMPDIR", work);
     }
     g_autofree char *out = g_build_filename(d->base, RUN_DIR_OUT, NULL);
     return g_environ_getenv(env, "MR_OUT") ? g_environ_setenv(env, "MR_OUT", out, TRUE) : env;
