@@ -90,6 +90,7 @@ test_cluster() {
     # shellcheck disable=SC2034 # for build_into
     targets='raftfsd fs/fuse/raftfs cluster/ctl/raftfsctl mr/raftfs-task'
     build_into "$work/build"
+    export RAFTFS_JOB_ACCESS=all # qemu-user cannot confine commands
     echo "== the demo"
     RAFTFS_BIN=$work/build timeout -k 20 900 sh "$top/tests/demo.sh" >"$work/log" 2>&1 || fail "$(tail -n 60 "$work/log")"
     tail -n 1 "$work/log"

@@ -16,6 +16,7 @@
 #
 # RAFTFS_WRITEBACK=all adds `-o writeback` to each embedded_mount and cluster_mount that can have it;
 # RAFTFS_WRITEBACK=first only to those on the test's first mount point.
+# cluster_start sets job-access to $RAFTFS_JOB_ACCESS, if there is one.
 #
 # Verbs:
 #   embedded_mount DIR [OPTIONS]    a private store under $T/store mounted on DIR
@@ -332,6 +333,7 @@ cluster_start() {
     raftfsctl init "$T/cluster" --nodes "$size" --port "$(free_port "$size")" ${groups:+--groups $groups} \
         >"$T/init.log" || fail "raftfsctl init"
     nodes_start "$size"
+    [ -z "${RAFTFS_JOB_ACCESS:-}" ] || wait_for 20 ctl set job-access "$RAFTFS_JOB_ACCESS" || fail "set job-access"
 }
 nodes_start() {
     size=$1
