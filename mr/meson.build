@@ -54,11 +54,11 @@ mr_task_lib = static_library('mr_task',
   'task/builtin/narrow.c', 'task/io/wide_text.c',
   include_directories: root,
   implicit_include_directories: false,
-  dependencies: [mr_base_dep, isal, zstd, bzip2, lzma, gmp, libmount])
+  dependencies: [mr_base_dep, isal, zstd, bzip2, lzma, gmp])
 mr_task_dep = declare_dependency(
   link_with: mr_task_lib,
   include_directories: root,
-  dependencies: [mr_base_dep, isal, zstd, bzip2, lzma, gmp, libmount])
+  dependencies: [mr_base_dep, isal, zstd, bzip2, lzma, gmp])
 
 native_include = include_directories('include')
 raftfs_task = executable('raftfs-task',

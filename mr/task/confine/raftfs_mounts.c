@@ -4,8 +4,9 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <glib.h>
-#include <libmount.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/mount.h>
 #include <unistd.h>
 #include "cluster/base/fd.h"
@@ -19,22 +20,38 @@ int raftfs_mounts_open_table(void)
     return fd < 0 ? -errno : fd;
 }
 
-/* Unmounts those that lie within `dir`, or whose device the table `original` lacks. Either may be NULL. */
-static void unmount_some(const char *dir, struct libmnt_table *original)
+/* The whole text, or NULL; free. Not with libmount: its libraries would slow down each fork of a task. */
+static char *read_table(int table)
 {
-    struct libmnt_table *table = mnt_new_table_from_file(MOUNTINFO);
-    struct libmnt_iter *iter = mnt_new_iter(MNT_ITER_FORWARD);
-    struct libmnt_fs *fs;
-    while (table && iter && mnt_table_next_fs(table, iter, &fs) == 0) {
-        const char *at = mnt_fs_get_target(fs);
-        if (g_strcmp0(mnt_fs_get_fstype(fs), "fuse.raftfs") != 0)
+    int copy = lseek(table, 0, SEEK_SET) == 0 ? fcntl(table, F_DUPFD_CLOEXEC, 0) : -1;
+    FILE *file = copy < 0 ? NULL : fdopen(copy, "r");
+    if (!file) {
+        close_fd(&copy);
+        return NULL;
+    }
+    char *text = NULL;
+    if (getdelim(&text, &(size_t){0}, '\0', file) < 0 || ferror(file))
+        g_clear_pointer(&text, free);
+    (void)fclose(file);
+    return text;
+}
+
+/* Unmounts those that lie within `dir`, or whose device the table `original` lacks. Either may be NULL. */
+static void unmount_some(const char *dir, const char *original)
+{
+    enum { DEVICE = 2, TARGET = 4 }; /* Spaces within fields are escaped. */
+    int table = raftfs_mounts_open_table();
+    g_autofree char *text = read_table(table);
+    close_fd(&table);
+    for (char *rest = text, *line; (line = strsep(&rest, "\n"));) {
+        if (!strstr(line, " - fuse.raftfs "))
             continue;
-        if ((dir && path_is_within(at, dir)) ||
-            (original && !mnt_table_find_devno(original, mnt_fs_get_devno(fs), MNT_ITER_FORWARD)))
+        g_auto(GStrv) fields = g_strsplit(line, " ", -1);
+        g_autofree char *at = g_strcompress(fields[TARGET]);
+        g_autofree char *device = g_strdup_printf(" %s /", fields[DEVICE]);
+        if ((dir && path_is_within(at, dir)) || (original && !strstr(original, device)))
             (void)umount2(at, MNT_DETACH | UMOUNT_NOFOLLOW);
     }
-    mnt_free_iter(iter);
-    mnt_unref_table(table);
 }
 
 void raftfs_mounts_leave(const char *dir)
@@ -44,15 +61,6 @@ void raftfs_mounts_leave(const char *dir)
 
 void raftfs_mounts_follow(int original)
 {
-    int copy = lseek(original, 0, SEEK_SET) == 0 ? fcntl(original, F_DUPFD_CLOEXEC, 0) : -1;
-    FILE *file = copy < 0 ? NULL : fdopen(copy, "r");
-    if (!file) {
-        close_fd(&copy);
-        return;
-    }
-    struct libmnt_table *table = mnt_new_table();
-    if (table && mnt_table_parse_stream(table, file, MOUNTINFO) == 0)
-        unmount_some(NULL, table);
-    mnt_unref_table(table);
-    (void)fclose(file);
+    g_autofree char *text = read_table(original);
+    unmount_some(NULL, text);
 }
