@@ -38,6 +38,8 @@ enum { TASK_IN = 0, TASK_OUT = 1, TASK_ERR = 2, TASK_STATUS = 3, TASK_FILE = 4 }
  * further nodes that could try an item, and the entries of earlier attempts. Their offsets refer to the second. */
 #define TASK_JOURNAL_FILE ".mr-journal"
 #define TASK_PRINTED_FILE ".mr-printed"
+/* Process 1 of a confined task cannot kill itself. It exits with this plus the signal of the task. */
+#define TASK_EXIT_SIGNALED 128
 /* Tells a map of `each` that its present item has timed out. Other processes ignore it. */
 #define TASK_TIMEOUT_SIGNAL SIGURG
 #define TASK_WRITTEN_TWICE \

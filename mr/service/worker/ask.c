@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <poll.h>
-#include <pthread.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
@@ -90,18 +89,10 @@ bool ask_has_ended(struct question *q)
     return !q->pid;
 }
 
-static void *collect_main(void *pid)
-{
-    (void)waitpid(GPOINTER_TO_INT(pid), NULL, 0);
-    return NULL;
-}
-
 void ask_finish(struct question *q)
 {
-    pthread_t thread;
-    if (!ask_has_ended(q) &&
-        pthread_create(&thread, NULL, collect_main, GINT_TO_POINTER(q->pid)) == 0)
-        pthread_detach(thread);
+    if (!ask_has_ended(q))
+        fork_server_abandon(q->pid);
     g_ptr_array_unref(q->argv);
     close_fd(&q->socket);
     for (size_t i = 0; i < ARRAY_LEN(q->fds); i++)

@@ -175,6 +175,19 @@ int fork_server_spawn(struct fork_server *s, char *const *argv, char *const *env
     return MIN(pid, 0);
 }
 
+static void *collect_main(void *pid)
+{
+    (void)waitpid(GPOINTER_TO_INT(pid), NULL, 0);
+    return NULL;
+}
+
+void fork_server_abandon(pid_t pid)
+{
+    pthread_t thread;
+    if (pthread_create(&thread, NULL, collect_main, GINT_TO_POINTER(pid)) == 0)
+        pthread_detach(thread);
+}
+
 /* The stack and buffers of each thread count against `memory`. */
 static unsigned count_threads(const struct spec *s, unsigned sharing)
 {

@@ -22,6 +22,8 @@ void fork_server_launch(struct fork_server *s, const char *path);
  * negative errno; after -ESRCH the server has died and must be launched again. */
 NODISCARD int fork_server_spawn(struct fork_server *s, char *const *argv, char *const *env,
                                 const int *fds, unsigned n, pid_t *ret);
+/* Collects a killed process whenever it ends: it may be stuck in a file system. */
+void fork_server_abandon(pid_t pid);
 
 /* The `env` of a task; g_strfreev. partition: that of a reduce; NULL for a map. sharing: how many
  * tasks divide the processors of this machine among them. */

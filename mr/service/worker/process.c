@@ -313,17 +313,27 @@ static void process_drain_rest(struct process *p, int which)
 
 /* --- waiting ---------------------------------------------------------------------------------- */
 
-/* TERM first: the reaper of the task then kills all that is left of it. */
+/* After TERM, the reaper of the task kills all that is left of it. If the reaper is process 1, the kernel
+ * does that, and TERM would not interrupt the building of the root. */
 static void process_ask_to_end(struct process *p)
 {
-    if (!p->killed_ms) {
-        p->killed_ms = clock_mono_ms();
-        kill(p->pid, SIGTERM);
-        kill(p->pid, SIGCONT);
-    } else if (clock_mono_ms() - p->killed_ms > GRACE_MS) {
-        kill(-p->pid, SIGKILL);
-        kill(p->pid, SIGKILL);
-    }
+    if (p->killed_ms)
+        return;
+    p->killed_ms = clock_mono_ms();
+    kill(p->pid, attempt_is_confined(p->a) && geteuid() == 0 ? SIGKILL : SIGTERM);
+    kill(p->pid, SIGCONT);
+}
+
+/* A reaper does not end while one of the task's processes is stuck in a file system. */
+static bool abandon_if_overdue(struct process *p)
+{
+    if (!p->killed_ms || clock_mono_ms() - p->killed_ms <= GRACE_MS)
+        return false;
+    kill(-p->pid, SIGKILL);
+    kill(p->pid, SIGKILL);
+    fork_server_abandon(p->pid);
+    p->wait_status = W_EXITCODE(0, SIGKILL);
+    return true;
 }
 
 /* Lets the task end only its present item. False if it has not reacted to that. */
@@ -394,10 +404,11 @@ static void process_wait(struct process *p)
         else
             check_stuck(p);
         check_space(p);
-        if (p->killed_ms)
-            process_ask_to_end(p);
-        p->exited = has_ended(p);
+        p->exited = has_ended(p) || abandon_if_overdue(p);
     }
+    const int code = WIFEXITED(p->wait_status) ? WEXITSTATUS(p->wait_status) : 0;
+    if (attempt_is_confined(p->a) && code > TASK_EXIT_SIGNALED)
+        p->wait_status = W_EXITCODE(0, code - TASK_EXIT_SIGNALED);
     cgroup_remove(TAKE(p->cgroup)); /* the group is empty, unless somebody has killed the reaper */
     for (int i = OUT; i <= STATUS; i++)
         process_drain_rest(p, i);

@@ -138,13 +138,13 @@ static int build_root(const struct confinement *c, const char *dir, const struct
 /* --- starting --------------------------------------------------------------------------------- */
 
 /* Else $$ would be the same in all tasks, and scripts name files in shared directories by it. The numbers
- * of successive reapers, multiplied by the golden ratio, lie far apart. */
-static void spread_process_numbers(pid_t reaper)
+ * that successive reapers have on the node, multiplied by the golden ratio, lie far apart. */
+static void spread_process_numbers(const char *reaper)
 {
     g_autofree char *max = NULL;
-    if (!g_file_get_contents("/proc/sys/kernel/pid_max", &max, NULL, NULL))
+    if (!reaper || !g_file_get_contents("/proc/sys/kernel/pid_max", &max, NULL, NULL))
         return;
-    const uint32_t fraction = (uint32_t)reaper * UINT32_C(2654435769);
+    const uint32_t fraction = (uint32_t)strtoul(reaper, NULL, 10) * UINT32_C(2654435769);
     g_autofree char *last =
         g_strdup_printf("%" PRIu64, (uint64_t)fraction * strtoul(max, NULL, 10) >> 32);
     int fd = open("/proc/sys/kernel/ns_last_pid", O_WRONLY | O_CLOEXEC);
@@ -167,21 +167,22 @@ static int join_network(const struct confinement *c, struct errmsg *msg)
 static int start_confined(const struct confinement *c, const char *dir, const char *cgroup,
                           const struct sandbox *user, struct errmsg *msg)
 {
-    const pid_t reaper = getpid();
     int rc = join_network(c, msg);
     if (rc < 0)
         return rc;
-    int no = reaper_start(cgroup, CLONE_NEWPID | CLONE_NEWIPC, -1);
+    int no = getpid() == 1 ? 0 : reaper_start(NULL, REAPER_NAMESPACES, -1);
     if (no < 0)
         return view_error(msg, "a PID namespace", no);
     /* This is process 1 now. */
+    g_autofree char *reaper = g_file_read_link("/proc/self", NULL);
+    const int group = cgroup ? open(cgroup, O_PATH | O_CLOEXEC) : -1;
     const int original = raftfs_mounts_open_table();
     no = original < 0 ? original : namespaces_own_mounts(true);
     rc = no < 0 ? view_error(msg, "a mount namespace", no) : build_root(c, dir, user, msg);
     if (rc < 0)
         return rc;
     spread_process_numbers(reaper);
-    no = reaper_start_as_init(original);
+    no = reaper_start_as_init(group, original);
     self.is_confined = true;
     self.lacks_network = c->network != 0;
     return no < 0 ? view_error(msg, "the task's process", no) : 0;

@@ -9,6 +9,7 @@
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <unistd.h>
+#include "mr/task/process/reaper.h"
 #include "mr/task/taskio.h"
 
 struct request {
@@ -80,12 +81,23 @@ static void become_task(struct request *r, int *ret_argc, char ***ret_argv)
     environ = take_strings(&at, r->head.n_env);
 }
 
+/* A confined task begins as process 1, which saves it a fork. A node that is not root must first enter
+ * a user namespace. There, and after a failure here, confine_start makes the namespaces. */
+static pid_t fork_task(const struct request *r)
+{
+    static const char confine[] = "\0--confine";
+    const bool as_init = geteuid() == 0 && memmem(r->text, r->head.bytes, confine, sizeof confine);
+    /* Not clone3, which containers forbid. */
+    const long pid =
+        as_init ? syscall(SYS_clone, (long)(CLONE_PARENT | REAPER_NAMESPACES), 0L, 0L, 0L, 0L) : -1;
+    return (pid_t)(pid >= 0 ? pid : syscall(SYS_clone, (long)CLONE_PARENT, 0L, 0L, 0L, 0L));
+}
+
 bool fork_server_run(int *ret_argc, char ***ret_argv)
 {
     struct request r = {0};
     while (read_request(&r)) {
-        /* Not clone3, which containers forbid. */
-        int32_t pid = (int32_t)syscall(SYS_clone, (long)CLONE_PARENT, 0L, 0L, 0L, 0L);
+        int32_t pid = fork_task(&r);
         if (pid == 0) {
             become_task(&r, ret_argc, ret_argv);
             /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): arguments and environment lie in r.text */

@@ -19,9 +19,7 @@
 #include "cluster/base/fd.h"
 #include "mr/base/cgroup.h"
 #include "mr/task/confine/raftfs_mounts.h"
-
-/* Process 1 cannot kill itself. It exits with this plus the signal of the task, whose own codes are lower. */
-#define EXIT_SIGNALED 128
+#include "mr/task/taskio.h"
 
 /* The parent of a process is the second field after its name's last ')' in /proc/PID/stat. */
 static pid_t parent_of(const char *pid)
@@ -144,7 +142,7 @@ static pid_t start_child(const char *cgroup, int namespaces, int mounts, sigset_
 /* Returns the child's wait status, or one for SIGTERM if that comes first. */
 static int supervise(pid_t child, const sigset_t *signals, int mounts)
 {
-    int status = W_EXITCODE(EXIT_SIGNALED + SIGTERM, 0);
+    int status = W_EXITCODE(TASK_EXIT_SIGNALED + SIGTERM, 0);
     if (mounts >= 0)
         mounts = dup2(mounts, 0);
     /* The task's pipes end with the task. */
@@ -162,19 +160,29 @@ int reaper_start(const char *cgroup, int namespaces, int mounts)
     int status = supervise(child, &signals, mounts);
     cgroup_kill(cgroup); /* a process that forks without pause is faster than we are */
     reaper_kill_children(0);
-    if (namespaces & CLONE_NEWPID && WIFEXITED(status) && WEXITSTATUS(status) > EXIT_SIGNALED)
-        status = W_EXITCODE(0, WEXITSTATUS(status) - EXIT_SIGNALED);
     end_as(status);
     return 0;
 }
 
-int reaper_start_as_init(int mounts)
+/* Until now, changes of the fsuid have cleared the signal for the worker's death. */
+static bool is_worker_gone(void)
+{
+    struct pollfd p = {STDERR_FILENO, 0, 0};
+    return poll(&p, 1, 0) > 0 && p.revents & POLLERR;
+}
+
+int reaper_start_as_init(int cgroup, int mounts)
 {
     sigset_t signals;
-    const pid_t child = start_child(NULL, 0, mounts, &signals);
+    char group[32];
+    (void)snprintf(group, sizeof group, "/proc/self/fd/%d", cgroup);
+    const pid_t child = start_child(cgroup < 0 ? NULL : group, 0, mounts, &signals);
+    close_fd(&cgroup);
     if (child <= 0)
         return child;
+    if (is_worker_gone())
+        _exit(TASK_EXIT_SIGNALED + SIGTERM);
     prctl(PR_SET_DUMPABLE, 0); /* Its uid may be that of the commands. */
     const int status = supervise(child, &signals, mounts);
-    _exit(WIFSIGNALED(status) ? EXIT_SIGNALED + WTERMSIG(status) : WEXITSTATUS(status));
+    _exit(WIFSIGNALED(status) ? TASK_EXIT_SIGNALED + WTERMSIG(status) : WEXITSTATUS(status));
 }

@@ -14,9 +14,11 @@
  * control group for the child and its descendants, or NULL. namespaces: CLONE_NEW flags for the child.
  * mounts: a table for raftfs_mounts_follow, which the parent watches and the child closes; or -1. */
 int reaper_start(const char *cgroup, int namespaces, int mounts);
-/* The same for a child with CLONE_NEWPID. Process 1 must not do the work, because it ignores signals
- * such as SIGXCPU. When it ends, the kernel kills all the others. */
-int reaper_start_as_init(int mounts);
+/* The same for process 1 of REAPER_NAMESPACES. It must not do the work, because it ignores signals
+ * such as SIGXCPU. When it ends, the kernel kills all the others. cgroup: a descriptor of the group,
+ * which it closes; or -1. */
+int reaper_start_as_init(int cgroup, int mounts);
+#define REAPER_NAMESPACES (CLONE_NEWPID | CLONE_NEWIPC)
 
 /* Kills children, and the orphans that they leave, until there are none. Processes may fork
  * faster than they are found, so after `tries` rounds the rest is left to the next reaper above.
