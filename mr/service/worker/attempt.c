@@ -112,7 +112,7 @@ static int attempt_make_scratch(struct attempt *a)
     a->scratch = g_strdup_printf("%s/%s.%llu.%s.%u%s", parent, job,
                                  (unsigned long long)a->epoch, a->name, a->number,
                                  a->sampling ? ".sample" : "");
-    int no = mkdir(a->scratch, 0700) < 0 ? errno : 0;
+    int no = -attempt_create_scratch(a);
     int rc = no ? 0 : attempt_side_inputs(a);
     if (rc == 0 && !no)
         rc = attempt_extra_dir(a);
@@ -362,6 +362,8 @@ static void attempt_remove_output(struct attempt *a)
 
 static void attempt_clean_up(struct attempt *a, bool keep)
 {
+    if (a->end.state == ATTEMPT_WON && a->kind == TASK_MAP)
+        attempt_keep_scratch(a);
     attempt_leave(a);
     if (a->spill && (!keep || a->end.state != ATTEMPT_WON))
         unlink(a->spill);
@@ -439,6 +441,7 @@ static void *attempt_main(void *arg)
         a->s->n_started++;
         attempt_do_task(a);
     } while (hand_over_take(a));
+    attempt_drop_spare_dir(a);
     a->s->n_running--;
     volume_thread_cancel(NULL);
     a->ended = true;

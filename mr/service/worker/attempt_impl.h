@@ -51,6 +51,7 @@ struct attempt {
     struct job_identity who;
     struct spec *spec;
     char *scratch;
+    char *spare_dir; /* that of the slot's last task, emptied; or NULL */
     struct attempt_confinement *confinement; /* confinement.h; NULL: it is not confined */
     bool has_side;      /* side inputs were put there */
     bool has_extra_dir; /* there is an $MR_OUT */
@@ -130,6 +131,13 @@ uint64_t attempt_snapshot_of(const struct attempt *a, const struct split_record 
 int attempt_snapshot_gone(const struct split_record *s, struct errmsg *msg);
 /* True if the inode proves that the file still starts with the contents that the job has pinned. */
 bool attempt_has_pinned(const struct split_record *s, const struct volume_attr *now);
+
+/* spare_dir.c. These two make a->scratch and a directory of the user in it, or return a negative errno. */
+NODISCARD int attempt_create_scratch(struct attempt *a);
+NODISCARD int attempt_create_subdir(const struct attempt *a, const char *name, mode_t mode);
+/* Turns a->scratch into a->spare_dir if it can. The task's processes have ended. */
+void attempt_keep_scratch(struct attempt *a);
+void attempt_drop_spare_dir(struct attempt *a);
 
 /* hand_over.c: how a slot goes on with another task by itself. */
 struct hand_over *hand_over_create(uint32_t task, uint32_t number);

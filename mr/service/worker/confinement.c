@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mr/service/worker/confinement.h"
 
-#include <errno.h>
 #include <string.h>
-#include <sys/stat.h>
-#include <unistd.h>
 #include "mr/service/worker/attempt_impl.h"
 #include "mr/service/worker/confiner.h"
 
@@ -47,11 +44,8 @@ static bool needs_confinement(const struct attempt *a)
 
 static int make_tmp(struct attempt *a)
 {
-    g_autofree char *tmp = g_build_filename(a->scratch, TASK_TMP_DIR, NULL);
-    if (mkdir(tmp, 0700) < 0 || chmod(tmp, 01777) < 0 ||
-        (a->who.change && chown(tmp, a->who.reads.uid, a->who.reads.gid) < 0))
-        return errmsg_set(&a->msg, -ERR_IO, "directory for /tmp: %s", strerror(errno));
-    return 0;
+    const int no = attempt_create_subdir(a, TASK_TMP_DIR, 01777);
+    return no < 0 ? errmsg_set(&a->msg, -ERR_IO, "directory for /tmp: %s", strerror(-no)) : 0;
 }
 
 static int prepare(struct attempt *a, struct attempt_confinement *c)

@@ -53,15 +53,10 @@ static bool runs_command(const struct attempt *a)
 
 int attempt_extra_dir(struct attempt *a)
 {
-    int no = 0;
     if (!runs_command(a) || !spec_has_out_dir(a->spec))
         return 0;
-    char *dir = g_strdup_printf("%s/%s", a->scratch, TASK_OUT_DIR);
-    if (mkdir(dir, 0700) < 0 ||
-        (a->who.change && chown(dir, a->who.reads.uid, a->who.reads.gid) < 0))
-        no = errno;
+    const int no = -attempt_create_subdir(a, TASK_OUT_DIR, 0700);
     a->has_extra_dir = !no;
-    g_free(dir);
     return no ? attempt_failed(a, -ERR_IO, "directory for MR_OUT: %s", strerror(no)) : 0;
 }
 
@@ -286,7 +281,8 @@ int attempt_extra_from(struct attempt *a, const char *name)
         rc = store_batch(&x);
     drop_batch(&x);
     close(fd);
-    remove_tree_in(a->scratch, name);
+    if (strcmp(name, TASK_OUT_DIR) != 0) /* That goes with the scratch directory. */
+        remove_tree_in(a->scratch, name);
     a->journal.complete &= rc == 0;
     return rc;
 }

@@ -64,6 +64,23 @@ TEST(a_slot_goes_on_with_another_task_by_itself_and_each_runs_once)
     rig_end(&g);
 }
 
+/* Odd tasks leave what can be removed cheaply, so that their directories are reused. */
+TEST(a_task_finds_nothing_of_the_one_before_it)
+{
+    struct rig g;
+    rig_begin(&g, 1);
+    make_files(&g);
+    T_OK(rig_submit(&g, "short",
+                    "input: /in\nsplit: file\ntries: 1\nreduce: @identity\nmap:\n"
+                    "  read n; echo $n\n"
+                    "  find . -name 'left*'; find . -maxdepth 0 ! -perm 700\n"
+                    "  touch left .mr-tmp/left 2>&-; mkdir left-dir; chmod 755 .\n"
+                    "  [ $((n % 2)) = 1 ] || touch left-dir/left\n"));
+    assert_string_equal(rig_wait(&g, "short"), "done");
+    check_output(&g);
+    rig_end(&g);
+}
+
 TEST(short_tasks_end_though_nodes_die_and_others_lead)
 {
     struct rig g;
