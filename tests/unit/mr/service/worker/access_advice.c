@@ -2,6 +2,7 @@
 /* What `error` and `skipped` say when a confined command lacks a path of the node, or the network. */
 #include "tests/unit/mr/rig.h"
 
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -23,6 +24,22 @@ static void begin(void)
     rig_put(&g, "/in", "one\n");
     dir = t_tmpdir();
     T_OK(chmod(dir, 0777));
+}
+
+/* Commands have a /tmp of their own, in which no hidden path is noticed. */
+static void begin_outside_tmp(void)
+{
+    begin();
+    g_autofree char *old = g_strdup(getenv("TMPDIR")), *here = g_get_current_dir();
+    const char *base = geteuid() == 0 ? "/run" : here;
+    if (access(base, W_OK) < 0 || g_regex_match_simple("^/(tmp|var/tmp|usr|opt)/", base, 0, 0)) {
+        rig_end(&g);
+        skip();
+    }
+    T_OK(setenv("TMPDIR", base, 1));
+    dir = t_tmpdir();
+    T_OK(old ? setenv("TMPDIR", old, 1) : unsetenv("TMPDIR"));
+    T_OK(chmod(dir, 0755));
 }
 
 /* @D stands for `dir`. */
@@ -218,6 +235,68 @@ TEST(a_failure_with_a_known_cause_is_not_advised_to_be_accepted)
     }
     assert_string_equal(run("map: grep /usr/none"), "failed");
     T_CONTAINS(rig_cat(&g, "x", "error"), "ok-exit");
+    rig_end(&g);
+}
+
+TEST(a_command_that_goes_on_without_a_hidden_path_fails)
+{
+    begin_outside_tmp();
+    put_program("@D/data/bots", "a\n");
+    put_program("@D/my data/bots", "a\n");
+    expect_cure("map: awk 'BEGIN { getline l < \"@D/data/bots\" } 1' | wc -l", "@D/data/bots");
+    expect_cure("map: n=$(cat @D/data/bots); grep -c \"^$n\" || true", "@D/data/bots");
+    expect_cure("reduce: if [ -f @D/data/bots ]; then :; fi; cat", "@D/data/bots");
+    expect_cure("map: echo @D/data/*", "@D/data");
+    expect_cure("map: test -f '@D/my data/bots'; cat", "@D/my\\ data/bots");
+    expect_cure("map: n=$(find @D/data -type f); cat", "@D/data");
+    expect_cure("map: test -f $D/bots; cat\nenv: D=@D/data", "@D/data");
+    expect_cure("each: line\nskip-bad: 5\nmap: test -f @D/data/bots; echo $1", "@D/data/bots");
+    expect_cure("map: cat\ncombine: test -f @D/data/bots; cat\nreduce: cat", "@D/data/bots");
+    rig_end(&g);
+}
+
+TEST(a_hidden_directory_of_the_search_path_counts_only_for_its_programs)
+{
+    begin_outside_tmp();
+    put_program("@D/tool/bin/wc", "#!/bin/sh\n");
+    expect_cure("map: wc -l\nenv: PATH=@D/tool/bin:/usr/bin:/bin", "@D/tool");
+    assert_string_equal(run("map: cat\nenv: PATH=@D/tool/bin:/usr/bin:/bin"), "done");
+    rig_end(&g);
+}
+
+TEST(a_path_that_is_only_text_or_not_on_the_node_is_no_failure)
+{
+    begin_outside_tmp();
+    put_program("@D/data/bots", "a\n");
+    assert_string_equal(run("map: grep -v @D/data/bots | grep -v @D/data"), "done");
+    assert_string_equal(run("map: awk '$7 != \"/home\" && $7 != \"/\"'; ls / /tmp"), "done");
+    assert_string_equal(run("map: test -f @D/data/none; cat"), "done");
+    dir = t_tmpdir();
+    T_OK(chmod(dir, 0755));
+    put_program("@D/own", "a\n");
+    if (g_str_has_prefix(dir, "/tmp/"))
+        assert_string_equal(run("map: mkdir -p @D; cat >@D/own; cat @D/own"), "done");
+    rig_end(&g);
+}
+
+TEST(a_file_that_is_closed_to_the_user_is_not_given_away)
+{
+    if (geteuid() != 0)
+        skip();
+    begin_outside_tmp();
+    put_program("@D/closed/bots", "a\n");
+    T_OK(chmod(expand("@D/closed"), 0700));
+    assert_string_equal(run("map: test -f @D/closed/bots; cat"), "done");
+    rig_end(&g);
+}
+
+TEST(an_item_that_fails_for_a_hidden_path_does_not_fail_the_next)
+{
+    begin_outside_tmp();
+    put_program("@D/bots", "a\n");
+    rig_put(&g, "/in", "bad\ngood\n");
+    assert_string_equal(run("each: line\nskip-bad: 1\nmap: [ $1 = good ] || cat @D/bots"), "done");
+    T_CONTAINS(rig_cat(&g, "x", "status"), expand(SET "'@D/bots'"));
     rig_end(&g);
 }
 
