@@ -48,6 +48,9 @@ static int parse_arguments(int argc, char **argv, struct arguments *a)
         {"show", 0, 0, G_OPTION_ARG_FILENAME_ARRAY, &c->read_only, "in that root", "PATH"},
         {"show-writable", 0, 0, G_OPTION_ARG_FILENAME_ARRAY, &c->writable, "likewise", "PATH"},
         {"cover", 0, 0, G_OPTION_ARG_FILENAME_ARRAY, &c->covered, "hide it there", "PATH"},
+        {"tripwire", 0, 0, G_OPTION_ARG_FILENAME_ARRAY, &c->tripwires, "notice its use", "PATH"},
+        {"tripwire-above", 0, 0, G_OPTION_ARG_FILENAME_ARRAY, &c->tripwires_above, "likewise",
+         "PATH"},
         {"network", 0, 0, G_OPTION_ARG_INT, &c->network, "network namespace to join", "FD"},
         {"shm-bytes", 0, 0, G_OPTION_ARG_INT64, &c->shm_bytes, "size of its /dev/shm", "BYTES"},
         {"ask", 0, 0, G_OPTION_ARG_FILENAME, &a->question, "only answer a worker", "QUESTION"},
@@ -294,7 +297,7 @@ static int task_run(struct task *t, const struct arguments *a, const struct sand
         rc = native_proxy_start(t);
     if (rc == 0)
         rc = a->map ? task_map(t) : task_reduce(t);
-    return rc;
+    return rc < 0 ? rc : task_check_tripwires(t); /* for a combiner or a library */
 }
 
 int main(int argc, char **argv)

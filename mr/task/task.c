@@ -11,6 +11,7 @@
 #include "cluster/base/fd.h"
 #include "mr/base/exit_advice.h"
 #include "mr/task/confine/confine.h"
+#include "mr/task/confine/tripwires.h"
 #include "mr/task/process/missing_paths.h"
 #include "mr/task/process/pipe_guard.h"
 
@@ -148,6 +149,24 @@ static void tell_missing(const struct task *t, const char *command)
         task_send(TASK_MISSING, bytes_str(paths->pdata[i]));
 }
 
+static bool tell_tripped(void)
+{
+    g_autoptr(GPtrArray) paths = tripwires_find_tripped();
+    for (guint i = 0; paths && i < paths->len; i++)
+        task_send(TASK_MISSING, bytes_str(paths->pdata[i]));
+    return paths != NULL;
+}
+
+int task_check_tripwires(struct task *t)
+{
+    if (t->sample || !tell_tripped())
+        return 0;
+    t->fatal = true;
+    return errmsg_set(&t->msg, -ERR_FAILED,
+                      "a command went on without a path that is hidden from jobs, so its result "
+                      "may be wrong");
+}
+
 static const char *exit_hint(const char *command, int code)
 {
     if (code > 128 && task_limit(code - 128)) /* as shells tell of it */
@@ -162,8 +181,10 @@ static const char *exit_hint(const char *command, int code)
 int task_judge(struct task *t, const char *command, const char *input, int status)
 {
     if (t->sample || pipe_guard_succeeded(t->spec, status))
-        return 0; /* a sample may break off anywhere */
+        return task_check_tripwires(t); /* a sample may break off anywhere */
+    const bool has_tripped = tell_tripped();
     tell_missing(t, command);
+    tripwires_reset(); /* for the next item */
     const char *at = input ? " at " : "", *file = input ? input : "";
     if (WIFSIGNALED(status)) {
         t->signal = WTERMSIG(status);
@@ -177,7 +198,7 @@ int task_judge(struct task *t, const char *command, const char *input, int statu
     const char *cause = confine_network_hint();
     errmsg_set(&t->msg, -ERR_FAILED, "exit status %d%s%s%s%s%s", t->exit_code, part,
                exit_hint(*part ? "" : command, t->exit_code), cause, at, file);
-    if (*cause)
+    if (*cause || has_tripped)
         exit_advice_remove(t->msg.text);
     return -ERR_FAILED;
 }

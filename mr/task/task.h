@@ -89,5 +89,7 @@ void task_report(struct task *t, int rc);
 /* Checks how a command ended; sets msg, exit_code, signal when that is a failure. input: the file
  * that it was given, or NULL. */
 NODISCARD int task_judge(struct task *t, const char *command, const char *input, int status);
+/* Fails if something has looked for a hidden path that the spec names (confine/tripwires.h). */
+NODISCARD int task_check_tripwires(struct task *t);
 /* Our environment plus the given NAME=value strings (NULL-terminated); free with g_strfreev. */
 char **task_env(const struct task *t, char *const *more);

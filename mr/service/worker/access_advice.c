@@ -65,6 +65,11 @@ static bool is_secret(const struct attempt *a, const char *path)
     return false;
 }
 
+bool attempt_may_be_allowed(const struct attempt *a, const char *path)
+{
+    return node_has_top_of(path) && !is_secret(a, path) && !wanted_path_is_too_wide(path);
+}
+
 static bool is_withheld(struct attempt *a, const struct wanted_path *w, const char *errors)
 {
     if (is_in_own_dir(a, w->path) || is_secret(a, w->path))

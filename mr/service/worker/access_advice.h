@@ -8,6 +8,7 @@
 #pragma once
 
 #include <glib.h>
+#include <stdbool.h>
 
 struct attempt;
 
@@ -15,3 +16,5 @@ struct attempt;
 void attempt_advise_access(struct attempt *a, const char *errors, GString *reason);
 /* It has succeeded: warns if it has tried to use the network, or has skipped records for want of a path. */
 void attempt_warn_of_access(struct attempt *a, const char *errors);
+/* May the node have this canonical path, and would the advice offer it? It is not looked up. */
+bool attempt_may_be_allowed(const struct attempt *a, const char *path);

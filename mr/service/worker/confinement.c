@@ -4,6 +4,7 @@
 #include <string.h>
 #include "mr/service/worker/attempt_impl.h"
 #include "mr/service/worker/confiner.h"
+#include "mr/service/worker/named_paths.h"
 
 struct attempt_confinement {
     struct job_access access;
@@ -128,6 +129,7 @@ void attempt_pass_confinement(const struct attempt *a, GPtrArray *argv, int *fds
     if (!c)
         return;
     confiner_add_arguments(argv, &c->paths, c->network ? (int)*n : 0, a->spec->memory);
+    attempt_pass_named_paths(a, argv);
     if (c->network)
         fds[(*n)++] = job_network_fd(c->network);
 }

@@ -54,14 +54,20 @@ static void add(GArray *all, const char *path, struct wanted_path w)
     g_array_append_val(all, w);
 }
 
+char *wanted_path_fixed_part(const char *word)
+{
+    char *path = g_strndup(word, strcspn(word, "*?[{$"));
+    if (strlen(path) < strlen(word))
+        strrchr(path, '/')[1] = '\0';
+    return path;
+}
+
 static void add_word(GArray *all, const struct failed_command *c, const char *word)
 {
     g_autofree char *quoted = g_regex_escape_string(word, -1);
     g_autofree char *redirection = g_strdup_printf(">\\s*['\"]?%s", quoted);
-    g_autofree char *path = g_strndup(word, strcspn(word, "*?[{$"));
+    g_autofree char *path = wanted_path_fixed_part(word);
     const bool is_pattern = strlen(path) < strlen(word);
-    if (is_pattern)
-        strrchr(path, '/')[1] = '\0';
     const bool is_reported = strstr(c->errors, path);
     /* Such as a pattern of awk or sed. */
     if (g_str_has_suffix(word, "/") && !is_reported)
@@ -127,6 +133,11 @@ GArray *wanted_paths_find(const struct failed_command *c)
 }
 
 /* --- what to allow ---------------------------------------------------------------------------- */
+
+bool wanted_path_is_too_wide(const char *path)
+{
+    return matches(TOO_WIDE, path);
+}
 
 static bool may_widen_to(const char *dir, const char *home)
 {

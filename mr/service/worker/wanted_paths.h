@@ -34,3 +34,7 @@ GArray *wanted_paths_find(const struct failed_command *c);
 char *wanted_path_scope(const struct wanted_path *w, const char *home);
 /* Each attempt has such a directory of its own. */
 bool wanted_path_is_temporary(const struct wanted_path *w);
+/* No advice opens this canonical path as a whole. */
+bool wanted_path_is_too_wide(const char *path);
+/* An absolute path of a command, up to the directory in which a wildcard or a variable begins; g_free. */
+char *wanted_path_fixed_part(const char *word);

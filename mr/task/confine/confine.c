@@ -16,6 +16,7 @@
 #include "mr/task/confine/namespaces.h"
 #include "mr/task/confine/raftfs_mounts.h"
 #include "mr/task/confine/root.h"
+#include "mr/task/confine/tripwires.h"
 #include "mr/task/process/reaper.h"
 #include "mr/task/taskio.h"
 
@@ -123,12 +124,16 @@ static int build_root(const struct confinement *c, const char *dir, const struct
         rc = add_node_paths(view, c, msg);
     if (rc == 0)
         rc = view_settle(view, msg);
-    if (rc == 0)
+    if (rc == 0) {
+        tripwires_choose(view, c->tripwires, c->tripwires_above);
         rc = root_replace(msg);
+    }
     if (rc == 0)
         rc = root_attach(view, user, msg);
     if (rc == 0 && c->network)
         rc = root_add_host_name(msg);
+    if (rc == 0)
+        rc = tripwires_lay(msg);
     if (rc == 0)
         rc = root_seal(msg);
     sandbox_act_as_node(user);

@@ -14,7 +14,8 @@ struct confinement {
     gboolean is_on;               /* else the task sees the whole node, and the rest is not used */
     char **read_only, **writable; /* paths of the node */
     char **covered;               /* without symbolic links */
-    gint network;                 /* the descriptor of a network namespace; 0: the node's network */
+    char **tripwires, **tripwires_above; /* for tripwires_choose */
+    gint network; /* the descriptor of a network namespace; 0: the node's network */
     gint64 shm_bytes;
 };
 

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "mr/task/confine/tripwires.h"
 
 #define WORD_ENDS  " \t\n|&;<>()'\"`="
 #define LINKS_MAX  8
@@ -26,7 +27,7 @@ static char *target_of(const char *path, unsigned links)
     while (strrchr(known, '/') > known && lstat(known, &st) < 0)
         *strrchr(known, '/') = '\0';
     g_autofree char *link = links && !exists(known) ? g_file_read_link(known, NULL) : NULL;
-    if (!link)
+    if (!link || g_str_equal(link, TRIPWIRE_TARGET))
         return g_steal_pointer(&whole);
     g_autofree char *dir = g_path_get_dirname(known);
     g_autofree char *target = g_canonicalize_filename(link, dir);

@@ -271,6 +271,8 @@ TEST(a_path_that_is_only_text_or_not_on_the_node_is_no_failure)
     assert_string_equal(run("map: grep -v @D/data/bots | grep -v @D/data"), "done");
     assert_string_equal(run("map: awk '$7 != \"/home\" && $7 != \"/\"'; ls / /tmp"), "done");
     assert_string_equal(run("map: test -f @D/data/none; cat"), "done");
+    T_OK(symlink("data", expand("@D/link")));
+    assert_string_equal(run("map: test -f @D/link/other; cat"), "done");
     dir = t_tmpdir();
     T_OK(chmod(dir, 0755));
     put_program("@D/own", "a\n");

@@ -1,0 +1,179 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mr/task/confine/tripwires.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/openat2.h>
+#include <mntent.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+#include "cluster/base/fd.h"
+#include "mr/base/path_within.h"
+#include "mr/task/confine/view.h"
+
+#define LINKS_MAX 8 /* in one path */
+
+struct wire {
+    char *path;
+    char *link; /* at or above it; several wires may share one */
+};
+
+static GArray *wires; /* of this process; NULL: none */
+
+static struct wire *wire_at(guint i)
+{
+    return &g_array_index(wires, struct wire, i);
+}
+
+/* --- choosing --------------------------------------------------------------------------------- */
+
+static bool is_local(const char *type)
+{
+    static const char *const types[] = {"ext2",  "ext3",     "ext4",  "xfs",      "btrfs",
+                                        "zfs",   "bcachefs", "f2fs",  "vfat",     "overlay",
+                                        "tmpfs", "devtmpfs", "erofs", "squashfs", NULL};
+    return g_strv_contains(types, type);
+}
+
+static bool lookup_may_hang(const char *path)
+{
+    FILE *mounts = setmntent("/proc/self/mounts", "re");
+    if (!mounts)
+        return true;
+    bool may_hang = false;
+    for (const struct mntent *m; !may_hang && (m = getmntent(mounts));)
+        may_hang = strcmp(m->mnt_dir, "/") != 0 && path_is_within(path, m->mnt_dir) &&
+                   !is_local(m->mnt_type);
+    endmntent(mounts);
+    return may_hang;
+}
+
+/* Replaces the first symbolic link in a path by its target; g_free. NULL if it has none. */
+static char *pass_first_link(const char *path)
+{
+    g_autofree char *part = g_strdup(path);
+    int fd;
+    while ((fd = view_open(AT_FDCWD, part)) == -ELOOP && strrchr(part, '/') != part)
+        *strrchr(part, '/') = '\0';
+    g_autofree char *target = fd < 0 ? NULL : g_file_read_link(part, NULL);
+    close_fd(&fd);
+    if (!target)
+        return NULL;
+    g_autofree char *dir = g_path_get_dirname(part);
+    g_autofree char *rest = g_strconcat(target, path + strlen(part), NULL);
+    return g_canonicalize_filename(rest, dir);
+}
+
+/* True also if only a file system that may hang could tell. */
+static bool may_exist(const char *path, unsigned links)
+{
+    const struct open_how how = {.flags = O_PATH | O_CLOEXEC, .resolve = RESOLVE_CACHED};
+    int fd = (int)syscall(SYS_openat2, AT_FDCWD, path, &how, sizeof how);
+    if (fd < 0 && errno == EAGAIN) {
+        if (lookup_may_hang(path))
+            return true;
+        g_autofree char *next = pass_first_link(path);
+        if (next)
+            return links > 0 && may_exist(next, links - 1);
+        fd = view_open(AT_FDCWD, path);
+    }
+    const bool exists = fd >= 0;
+    close_fd(&fd);
+    return exists;
+}
+
+/* Then its way lies in the empty root, and nothing is created among the node's files or the task's. */
+static bool is_apart(const GPtrArray *view, const char *link)
+{
+    for (guint i = 0; i < view->len; i++) {
+        const struct view_entry *e = view->pdata[i];
+        if (path_is_within(link, e->path) || path_is_within(e->path, link))
+            return false;
+    }
+    return strcmp(link, "/") != 0 && !path_is_within(link, "/proc");
+}
+
+static void choose(const GPtrArray *view, const char *path, const char *link)
+{
+    if (!is_apart(view, link) || !may_exist(path, LINKS_MAX))
+        return;
+    if (!wires)
+        wires = g_array_new(FALSE, FALSE, sizeof(struct wire));
+    g_array_append_vals(wires, &(struct wire){g_strdup(path), g_strdup(link)}, 1);
+}
+
+void tripwires_choose(const GPtrArray *view, char *const *paths, char *const *unfollowed)
+{
+    for (; paths && *paths; paths++)
+        choose(view, *paths, *paths);
+    for (; unfollowed && *unfollowed; unfollowed++) {
+        g_autofree char *above = g_path_get_dirname(*unfollowed);
+        choose(view, *unfollowed, above);
+    }
+}
+
+/* --- laying ----------------------------------------------------------------------------------- */
+
+/* A time before that of its creation is updated with `relatime`, too. */
+static int reset(const char *link)
+{
+    const struct timespec times[] = {{0}, {.tv_nsec = UTIME_OMIT}};
+    return utimensat(AT_FDCWD, link, times, AT_SYMLINK_NOFOLLOW) < 0 ? -errno : 0;
+}
+
+/* The root will be read-only, and record no access. So the link is a writable mount. */
+static int lay(const char *link)
+{
+    g_autofree char *dir = g_path_get_dirname(link);
+    if (g_mkdir_with_parents(dir, 0755) < 0 || symlink(TRIPWIRE_TARGET, link) < 0)
+        return errno == EEXIST ? 0 : -errno;
+    int fd = view_open(AT_FDCWD, link);
+    int mount = fd < 0 ? fd : mount_fd_copy(fd, MOUNT_WRITABLE | MOUNT_ALONE);
+    const int no = mount < 0 ? mount : mount_fd_attach(mount, fd);
+    close_fd(&mount);
+    close_fd(&fd);
+    return no < 0 ? no : reset(link);
+}
+
+/* Nothing can lie below a link. */
+static void move_to_highest_link(struct wire *w)
+{
+    for (guint i = 0; i < wires->len; i++)
+        if (path_is_within(w->link, wire_at(i)->link))
+            w->link[strlen(wire_at(i)->link)] = '\0';
+}
+
+int tripwires_lay(struct errmsg *msg)
+{
+    for (guint i = 0; wires && i < wires->len; i++) {
+        move_to_highest_link(wire_at(i));
+        const int no = lay(wire_at(i)->link);
+        /* Such a name is text, which may_exist could not rule out. */
+        if (no < 0 && no != -ENAMETOOLONG)
+            return view_error(msg, wire_at(i)->link, no);
+    }
+    return 0;
+}
+
+/* --- checking --------------------------------------------------------------------------------- */
+
+GPtrArray *tripwires_find_tripped(void)
+{
+    GPtrArray *paths = NULL;
+    for (guint i = 0; wires && i < wires->len; i++) {
+        struct stat st;
+        if (lstat(wire_at(i)->link, &st) < 0 || st.st_atime == 0)
+            continue;
+        paths = paths ? paths : g_ptr_array_new();
+        g_ptr_array_add(paths, wire_at(i)->path);
+    }
+    return paths;
+}
+
+void tripwires_reset(void)
+{
+    for (guint i = 0; wires && i < wires->len; i++)
+        (void)reset(wire_at(i)->link);
+}

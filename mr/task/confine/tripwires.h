@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * tripwires.h - notices when a command looks for a path that it names, that the node has, and that its root hides.
+ *
+ * A tripwire is a dangling symbolic link in place of that path. The command gets ENOENT, as it would without it, and
+ * the kernel sets the link's access time. A path that is only text, such as a pattern of grep, is never looked up.
+ *
+ *   tripwires_choose in the node's root, tripwires_lay in the new one; both with the user's rights
+ */
+#pragma once
+
+#include <glib.h>
+#include "cluster/base/err.h"
+
+#define TRIPWIRE_TARGET "/.hidden/by/raftfs"
+
+/* Keeps those of these canonical paths that exist and lie apart from the settled view. The wire for one of `unfollowed`
+ * is at the directory above it, for programs that do not follow a link at the end. The lists may be NULL. */
+void tripwires_choose(const GPtrArray *view, char *const *paths, char *const *unfollowed);
+/* Before root_seal. */
+NODISCARD int tripwires_lay(struct errmsg *msg);
+
+/* The paths that were looked for since the wires were laid or reset. NULL: none; else g_ptr_array_unref. */
+GPtrArray *tripwires_find_tripped(void);
+void tripwires_reset(void);
