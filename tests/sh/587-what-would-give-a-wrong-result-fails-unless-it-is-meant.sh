@@ -47,8 +47,9 @@ say "a script decides, as a side input or on the machine"
 echo 'case $MR_HEADER in *shop*) cut -d, -f3 ;; *) cut -d, -f2 ;; esac' >by-name && echo 'cut -d, -f2' >by-place
 gives '10 20' "$csv" 'files: /by-name' 'map: sh by-name'
 gives '10 20' "$csv" "map: sh $T/by-name"
-{ cat by-name && printf 'exit\n\0'; } >compiled
+{ cat by-name && printf 'exit\n\0'; } >compiled && cp compiled database && chmod +x compiled
 gives '10 20' "$csv" "map: sh $T/compiled"
+fails_with 'is column 3 here' "$csv" "map: test -s $T/database && cut -d, -f2"
 fails_with 'is column 3 here' "$csv" 'files: /by-place' 'map: sh by-place'
 
 say "columns may be added at the end, or renamed, but not swapped there"
@@ -129,6 +130,7 @@ fails_with 'x.job:1: map: ${2%%.*} is outside the result' 'input: /t' 'each: fil
 fails_with 'is outside the result' 'input: /t' 'each: file' 'map: echo "${2%%.[a-z]*}"'
 gives a 'input: /t' 'each: file' 'map: n=${2##*/}; basename "${2%/*}/${n%%.*}"'
 gives a.b 'input: /t' 'each: file' 'map: basename "${2%%.c}"'
+gives a.b.c 'input: /t' 'each: file' 'map: basename "${2%%.[jJ][pP]*}"'
 gives '' 'input: /t' 'each: file' 'map: x=$2; : "${x%%.*}"'
 
 say "a row would become the header of the next stage"

@@ -258,6 +258,7 @@ TEST_WITH(an_answer_is_no_failure, set_up, NULL)
 TEST_WITH(a_function_may_be_defined_later_or_in_another_file, set_up, NULL)
 {
     expect_as_plain("f() { g | sort; echo $?; }; g() { grep none; }; f");
+    expect_as_plain("f() { g | sort; echo $?; }; g() { h; }; h() { grep none; }; f");
     expect_as_plain("f() { cat | g; echo $?; }; g() { exec sort; }; f");
     expect_as_plain("echo 'f() { exec sort; }' >lib; . ./lib; cat | f; echo $?");
     expect_as_plain("eval 'f() { trap : EXIT; head -n 1; }'; yes | f");
