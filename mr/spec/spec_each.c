@@ -85,8 +85,8 @@ int spec_check_each_order(struct parser *p)
 
 const char *spec_check_item_path(const struct spec *s)
 {
-    /* With only wildcards after it, the dot of a directory matches, too. */
-    static const char cut[] = "\\$\\{2%%\\.(?:\\?|\\[[^]]*+\\])*+\\*";
+    /* With only wildcards after it, the dot of a directory matches, too. But [jJ][pP] spells a suffix. */
+    static const char cut[] = "\\$\\{2%%\\.(?!(?:\\[\\w\\w\\]){2})(?:\\?|\\[[^]]*+\\])*+\\*";
     if (s->each != EACH_FILE || !g_regex_match_simple(cut, s->map.text, G_REGEX_RAW, 0))
         return NULL;
     return "${2%%.*} is outside the result, whose directory has dots (write one percent sign; to "
