@@ -47,7 +47,10 @@ static GPtrArray *collect(const struct spec *s, bool compiled)
     g_autoptr(GPtrArray) paths = paths_in_spec(s);
     for (guint i = 0; i < paths->len; i++) {
         g_autoptr(GBytes) file = map_file(paths->pdata[i]);
-        if (file && (compiled || !memchr(view(file).p, '\0', MIN(view(file).n, TEXT_PROOF_BYTES))))
+        /* Other binary files are data, which may be huge. */
+        const bool is_program = compiled && g_file_test(paths->pdata[i], G_FILE_TEST_IS_EXECUTABLE);
+        if (file &&
+            (is_program || !memchr(view(file).p, '\0', MIN(view(file).n, TEXT_PROOF_BYTES))))
             g_ptr_array_add(all, TAKE(file));
     }
     return all;
