@@ -3,8 +3,9 @@
 
 #include <string.h>
 
-#define DEPTH_MAX 100
-#define WORD_ENDS " \t\n|&;<>()"
+#define DEPTH_MAX   100
+#define FORWARD_MAX 4
+#define WORD_ENDS   " \t\n|&;<>()"
 
 /* What has been parsed is a sequence of pipelines and calls of functions, so a part of the script is a range. */
 struct entry {
@@ -635,7 +636,8 @@ GArray *shell_pipelines(const char *text)
         g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     struct parser p = {copy, copy, .entries = entries, .functions = functions, .pending = pending};
     guint complete = parse_script(&p);
-    if (g_hash_table_size(functions) || p.runs_unseen_code) /* A call may precede the definition. */
+    /* A call may precede the definition. Each pass follows one more such call. */
+    for (guint n = MIN(g_hash_table_size(functions) + p.runs_unseen_code, FORWARD_MAX); n > 0; n--)
         complete = parse_script(&p);
     if (p.runs_unseen_code)
         add_context(&p, 0, entries->len, SHELL_NOT_ALONE);
