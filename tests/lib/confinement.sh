@@ -39,4 +39,8 @@ job_fails_with() { # TEXT NAME COMMAND [LINE...]
     grep -qF -- "$expected" "$jobs_mount/jobs/$1/error" || fail "$1 does not say '$expected': $(cat "$jobs_mount/jobs/$1/error")"
 }
 # A command that prints r for each path that it can read, w for each that it can also write, and else -.
-rights_at() { echo "for p in $*; do if [ -w \$p ]; then echo w; elif [ -r \$p ]; then echo r; else echo -; fi; done"; }
+# It does not spell out the absolute paths, for then a hidden one would fail the job.
+rights_at() {
+    echo "for p in $(echo " $*" | sed 's, /, @./,g'); do case \$p in @*) p=/\${p#@} ;; esac;" \
+        "if [ -w \$p ]; then echo w; elif [ -r \$p ]; then echo r; else echo -; fi; done"
+}

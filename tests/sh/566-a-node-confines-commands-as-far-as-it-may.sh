@@ -68,6 +68,8 @@ chown -R $job_uid cluster || fail "chown"
 start_under setpriv --reuid $job_uid --regid $job_uid --clear-groups
 job_prints "- - w text 1 connected" user \
     "$(rights_at /srv "$T/cluster/n1.key" /tmp); cat $T/mnt/in; sh script.sh; $uses_loopback" "files: /script.sh"
+echo 1 >/srv/table
+job_fails_with "job-access '/srv/table'" hidden 'test -f /srv/table; cat'
 job_prints 0000000000000000 capabilities 'awk "/^CapPrm/ { print \$2 }" /proc/$PPID/status'
 
 say "an ordinary user, where /proc has noatime, as in WSL"

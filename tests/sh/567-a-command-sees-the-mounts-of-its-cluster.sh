@@ -8,7 +8,7 @@ if [ "$(id -u)" = 0 ] && [ -z "${OWN_MOUNTS:-}" ] && unshare -m true 2>/dev/null
 fi
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/confinement.sh"
-empty_dirs /opt
+empty_dirs /opt /srv
 cluster_start 1
 mount_for_jobs
 mkdir -p /opt/second /opt/part mnt/dir
@@ -19,10 +19,13 @@ job_prints "r - w w" mounts "$(rights_at "$T/mnt/in" "$T/other/in" /opt/second/d
 umount /opt/part || fail "unmount the part"
 
 say "mounts that hang"
+mkdir /srv/other && mount --bind other /srv/other || fail "mount the other store in a hidden place"
 second=$(mount_pid /opt/second) && stopped="$(server_of "$second") $(server_pid "$T/other")" || fail "no raftfs"
 for pid in $stopped; do kill_at_end "$pid" && kill -STOP "$pid"; done
 job_prints /opt/second hang "grep -om 1 /opt/second /proc/mounts"
+job_prints text named "grep -v /srv/other/never/seen"
 for pid in $stopped; do kill -CONT "$pid"; done
+umount /srv/other || fail "unmount the hidden mount"
 
 say "an unmount ends raftfs while a command runs"
 submit_job stays "touch /opt/second/dir/began; tail -f /dev/null"

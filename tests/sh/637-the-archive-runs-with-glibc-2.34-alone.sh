@@ -55,7 +55,7 @@ result_of env 'input: /log\nmap: env\n' >environment
 grep -q ^PATH= environment && ! grep ^LD_ environment || fail "their environment"
 
 say "they are confined, although this C library lacks the calls for that"
-same "$(result_of confined 'input: /log\nmap: [ -e /home/ann ] || echo hidden\n')" hidden "the node's files"
+same "$(result_of confined 'input: /log\nmap: cd /; [ -e home/ann ] || echo hidden\n')" hidden "the node's files"
 inside umount /mnt/kv || fail "umount"
 
 say "an ordinary user mounts a private store"
