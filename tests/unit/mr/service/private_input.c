@@ -166,6 +166,7 @@ TEST(a_path_in_env_counts)
     assert_false(runs_in_private(&g, "input: /in\nenv: F=/mnt/kv/in/a\nmap: cat\n"));
     assert_true(runs_in_private(&g, "input: /in\nenv: F=/mnt/kv/home/notes\nmap: cat\n"));
     assert_true(runs_in_private(&g, "input: /in\nenv: F=/mnt/our kv/home/notes\nmap: cat\n"));
+    assert_true(runs_in_private(&g, "input: /in\nenv: F=-f='/mnt/kv/home/notes'\nmap: cat\n"));
     rig_end(&g);
 }
 

@@ -111,6 +111,17 @@ TEST(words_of_another_encoding_are_an_error_with_the_remedy)
     rig_end(&g);
 }
 
+/* The first 64 KiB end after the first byte of an apostrophe. */
+TEST(a_long_line_of_utf8_is_not_taken_for_another_encoding)
+{
+    g_autoptr(GString) line = g_string_new(" ");
+    repeat(line, "ab’ ", 20000);
+    rig_begin(&g, 1);
+    rig_put(&g, "/t", g_string_append_c(line, '\n')->str);
+    T_CONTAINS(run(WORDS), "\t20000\n");
+    rig_end(&g);
+}
+
 TEST(some_garbage_in_a_log_is_only_a_warning)
 {
     g_autoptr(GString) rare = g_string_new("ok\xfcok\n");

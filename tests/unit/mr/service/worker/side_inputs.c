@@ -49,6 +49,15 @@ TEST(scripts_and_tables_lie_in_the_directory_of_each_task)
     rig_end(&g);
 }
 
+TEST(a_file_is_not_taken_for_a_directory_of_the_task)
+{
+    struct rig g;
+    begin(&g);
+    T_CONTAINS(run(&g, "input: /in\nfiles: /s/word=.mr-out\ntries: 1\nmap: cat\n"),
+               "directory for MR_OUT");
+    rig_end(&g);
+}
+
 TEST(a_node_fetches_them_once_for_a_job)
 {
     struct rig g;
