@@ -217,7 +217,10 @@ static void examine_head(struct map_builtin *m, const uint8_t *p, size_t n)
 {
     for (size_t at = 0, k; at < n && m->head.room; at += k + 1) {
         k = format_first(&m->format, p + at, n - at);
-        count_line(&m->head, bytes_of(p + at, MIN(k, m->head.room)));
+        size_t cut = MIN(k, m->head.room);
+        while (cut < k && (p[at + cut] & 0xc0) == 0x80) /* Half a character is no UTF-8. */
+            cut++;
+        count_line(&m->head, bytes_of(p + at, cut));
         m->head.room -= MIN(k + 1, m->head.room);
     }
 }
