@@ -70,6 +70,7 @@ GPtrArray *input_privacy_paths(const struct spec *s)
             g_ptr_array_extend_and_steal(paths, spec_command_paths(commands[i]));
     for (guint i = 0; i < s->env->len; i++) {
         g_autofree char *word = g_shell_quote(s->env->pdata[i]); /* one path, or several words */
+        g_ptr_array_extend_and_steal(paths, spec_command_paths(s->env->pdata[i]));
         g_ptr_array_extend_and_steal(paths, spec_command_paths(word));
     }
     return paths;
