@@ -73,7 +73,8 @@ int attempt_create_scratch(struct attempt *a)
 
 int attempt_create_subdir(const struct attempt *a, const char *name, mode_t mode)
 {
-    g_autofree char *dir = g_build_filename(a->scratch, name, NULL);
+    /* With the slash, chmod fails if a side input has that name. */
+    g_autofree char *dir = g_strdup_printf("%s/%s/", a->scratch, name);
     if ((mkdir(dir, 0700) < 0 && errno != EEXIST) || chmod(dir, mode) < 0 ||
         (a->who.change && chown(dir, a->who.reads.uid, a->who.reads.gid) < 0))
         return -errno;
