@@ -34,7 +34,7 @@ PRIVATE = 'map: cat / output: %.home/out'
 PAIRS = 'sep: ; / map: @select 1 2 / then:'
 ONE = 'x\t1\n'
 
-# The reasons, each an item of "Changes of jobs at level 11" in raftfs-upgrade(7). sh/810 shows confinement, and sh/554
+# The reasons, each an item of "LEVEL 11" in raftfs-upgrade(7). sh/810 shows confinement, and sh/554
 # inputs that change.
 PRIVACY = 'a result is as private as its input'
 PIPELINES = 'a pipeline fails with any of its commands'
@@ -226,6 +226,10 @@ WRITTEN = [
     # Text as people save it.
     Case({'a': 'GRÜN grün\n'}, 'map: @words -i / reduce: @count', 'grün\t2\n', differs=UNICODE),
     Case({'a': 'a\nb\n'.encode('utf-16')}, 'map: @grep b', 'b\n', differs=UNICODE),
+    Case({'a': 'grün\n'.encode('latin-1')}, 'map: @words', FAILS, says='encoding', differs=UNICODE),
+    Case({'a': 'one\rtwo\r'}, 'map: @grep two', 'two\n', differs=UNICODE),
+    Case({'a': 'grün\n'}, 'env: LC_ALL=C.UTF-8 / map: wc -m', '5\n', differs='env replaces the default of a variable'),
+    Case({'a.gz': gzip.compress(b'x\n')}, 'split: file / map: wc -l', FAILS, says='stays compressed', differs=ERRORS),
     Case({'a': 'sep=,\r\n1,2\r\n,\r\n'}, 'format: csv / map: @select 1 2', '1,2\n', differs=SPREADSHEETS),
     Case({'a': 'k\n=1\n'}, f'{CSV} / map: @select k / out-header: yes', "k\n'=1\n", says='out-formulas', differs=FORMULAS),
     # Incremental jobs with their output inside their input.
