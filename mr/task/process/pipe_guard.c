@@ -59,7 +59,8 @@ struct rewriting {
 
 /* mr_begin NUMBER 'CASES' [STATUS] starts a wrapper. The cases may change the status that is recorded; the wrapper
  * exits with STATUS. A trap, unlike ||, leaves set -e in force.
- * Before it runs one, busybox undoes all redirections except those of exec. */
+ * Before it runs one, busybox undoes all redirections except those of exec. So inside a redirected group
+ * its wrappers let go of their pipes too early, and their records may come in either order. */
 #define BEGIN_FUNCTION                                                                             \
     "mr_begin() { trap \"mr_s=\\$?; case \\$mr_s in $2 esac; command printf $1=%%s, "              \
     "\\\"\\$mr_s\\\" >&%d${3:+; exit $3}\" EXIT; }; "

@@ -13,7 +13,7 @@
     "printf '#!/bin/sh\\ntrap \"\" PIPE; exec yes 2>/dev/null\\n' >deaf; chmod +x bad deaf; "      \
     "printf 'b 2\\na 1\\nb 3\\n' >in; seq 100000 | gzip >z; head -c 100000 z >cut"
 
-static const char *const shells[] = {"/bin/dash", "/bin/bash", "/bin/busybox"};
+static const char *const shells[] = {"/bin/dash", "/bin/bash"};
 static const char *dir;
 
 #define ANY_CODE (-2)
