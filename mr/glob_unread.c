@@ -2,7 +2,7 @@
 /*
  * Refuses an input that leaves out data which the user may have meant.
  *
- * A directory that is an input means only the files in it. Whoever has moved some into a subdirectory would get a part
+ * A directory that is an input means only the files in it. A user who has moved some into a subdirectory would get a part
  * of the result and take it for the whole, so this looks for data there. It stops at the first file that has any.
  */
 #include "mr/glob_impl.h"

@@ -3,7 +3,7 @@
  * content_digest.h - tells whether two files have the same contents. Pure.
  *
  * Two CRCs of 64 bits with different polynomials are as good as one of about 128 bits, and take far less time than
- * writing the file. They do not resist somebody who makes a collision on purpose, but whoever can add input to a job
+ * writing the file. They do not resist somebody who makes a collision on purpose, but a user who can add input to a job
  * decides its result anyway. Journals store digests, so the function must not change.
  */
 #pragma once

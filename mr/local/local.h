@@ -11,7 +11,7 @@ void local_volume_destroy(struct volume *v);
 /* Adds a file that lies elsewhere. */
 fs_ino local_volume_add(struct volume *v, const char *path);
 const char *local_volume_path(const struct volume *v, fs_ino ino);
-/* Pins the files (struct glob_file) anew, so that they may grow from now on (pin.h). */
+/* Pins the files (struct glob_file) again, so that they may grow from now on (pin.h). */
 void local_volume_pin(struct volume *v, GArray *files);
 
 /* mount.c. The directory that paths in a spec begin at: where the mount is that has this file in it, or

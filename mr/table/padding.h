@@ -4,7 +4,7 @@
  *
  * An *empty row* has only separators, at least one, and ends with CR LF. *Padding* consists of empty rows
  * and empty lines; its last line may lack the line end. Empty rows are left out if only padding follows
- * them in the file. The reader sees that for itself, except at the end of a split. There, whoever has the
+ * them in the file. The reader sees that for itself, except at the end of a split. There, the code that has the
  * rest of the file scans it.
  */
 #pragma once

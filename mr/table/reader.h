@@ -50,7 +50,7 @@ struct table_sink {
     int (*bad)(void *ctx, struct bytes record, uint64_t offset, struct errmsg *msg);
     void *ctx;
     struct remarks *remarks; /* optional */
-    /* Optional, and called at most once. May the map find its columns anew in each file? Otherwise a
+    /* Optional, and called at most once. May the map look up its columns in each file? Otherwise a
      * header in which they have moved is an error. */
     bool (*follows_headers)(void *ctx);
 };

@@ -29,7 +29,7 @@ char *attempt_scratch_parent(const struct attempt *a)
                                                  : g_build_filename(a->s->o.data, "tmp", NULL);
 }
 
-/* Whoever runs a private store can do all that its jobs could. */
+/* The owner of a private store can do all that its jobs could. */
 static bool is_own_job(const struct attempt *a)
 {
     const struct mr_service *s = a->s;

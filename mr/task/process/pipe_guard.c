@@ -106,7 +106,7 @@ static const struct shell_command *command_at(const struct shell_pipeline *p, gu
     return &g_array_index(p->commands, struct shell_command, i);
 }
 
-/* `| grep x || true` is written for input without a match, and not for damaged input. But whoever redirects the
+/* `| grep x || true` is written for input without a match, and not for damaged input. But a script that redirects the
  * errors of an earlier command expects them. */
 static bool ignores_only_answer(const struct rewriting *r, const struct shell_pipeline *p)
 {

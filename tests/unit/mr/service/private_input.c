@@ -9,7 +9,7 @@
 
 #define COUNT "reduce: @count\n"
 
-static const struct volume_caller stranger = {.uid = 4003, .gid = 4003};
+static const struct volume_caller other_user = {.uid = 4003, .gid = 4003};
 static const struct volume_caller reader = {.uid = 4004, .gid = 4004};
 
 static struct volume_attr attr_at(struct rig *g, const char *path)
@@ -63,7 +63,7 @@ static bool runs_in_private(struct rig *g, const char *spec)
 {
     T_OK(rig_submit(g, "x", spec));
     assert_string_equal(rig_wait(g, "x"), "done");
-    const bool hidden = !can_read(g, &stranger, "/jobs/x/out/part-00000");
+    const bool hidden = !can_read(g, &other_user, "/jobs/x/out/part-00000");
     assert_int_equal(job_acl_is_private(g->v, attr_at(g, "/jobs/x").ino), hidden);
     assert_true(can_read(g, &g->who, "/jobs/x/out/part-00000"));
     return hidden;
@@ -188,14 +188,14 @@ TEST(a_job_that_reads_a_private_result_is_private_before_it_starts)
     rig_lead(&g, 0);
     T_OK(rig_submit(&g, "first", "input: /home/notes\nmap: cat\n"));
     T_OK(rig_submit(&g, "x", "after: first\ninput: /jobs/first/out\nmap: tee /dev/stderr\n"));
-    assert_false(can_read(&g, &stranger, "/jobs/first/spec"));
-    assert_true(can_read(&g, &stranger, "/jobs/x/spec"));
+    assert_false(can_read(&g, &other_user, "/jobs/first/spec"));
+    assert_true(can_read(&g, &other_user, "/jobs/x/spec"));
     rig_lead(&g, 1);
     assert_string_equal(rig_wait(&g, "x"), "done");
     assert_string_equal(rig_output(&g, "x"), "secret\n");
-    assert_false(can_read(&g, &stranger, "/jobs/x/spec"));
-    assert_false(can_read(&g, &stranger, "/jobs/x/out/part-00000"));
-    assert_false(can_read(&g, &stranger, "/jobs/x/tasks/m-00000/1/stderr"));
+    assert_false(can_read(&g, &other_user, "/jobs/x/spec"));
+    assert_false(can_read(&g, &other_user, "/jobs/x/out/part-00000"));
+    assert_false(can_read(&g, &other_user, "/jobs/x/tasks/m-00000/1/stderr"));
     rig_end(&g);
 }
 
@@ -231,20 +231,20 @@ TEST(an_update_closes_the_job_but_not_its_output_or_for_those_whom_its_acl_names
                     "input: /in\neach: file\nmap: echo log >&2; cp \"$1\" \"$2\"\n"
                     "every: 100ms\noutput: /www/out\n"));
     assert_string_equal(rig_wait(&g, "x"), "kept");
-    assert_true(can_read(&g, &stranger, "/jobs/x/out/a"));
+    assert_true(can_read(&g, &other_user, "/jobs/x/out/a"));
     const struct volume_attr entered = attr_at(&g, "/jobs/x/tasks/m-00000");
     for (char name[] = "b"; *name <= 'd'; ++*name) { /* the third one could reuse a directory */
         g_autofree char *own = g_strconcat("/jobs/x/out/", name, NULL);
         g_autofree char *published = g_strconcat("/www/out/", name, NULL);
         add_private_file(&g, name);
         T_EVENTUALLY(rig_exists(&g, own) && rig_exists(&g, published));
-        assert_false(can_read(&g, &stranger, own));
+        assert_false(can_read(&g, &other_user, own));
         assert_true(can_read(&g, &reader, own));
-        assert_true(can_read(&g, &stranger, published));
+        assert_true(can_read(&g, &other_user, published));
     }
     struct volume_attr now;
     if (volume_getattr(g.v, entered.ino, &now) == 0 && now.nlink)
-        assert_int_equal(volume_access(g.v, &now, &stranger, X_OK), -EACCES);
+        assert_int_equal(volume_access(g.v, &now, &other_user, X_OK), -EACCES);
     rig_end(&g);
 }
 
@@ -256,15 +256,15 @@ TEST(a_resume_closes_the_job_and_its_history_stays_closed)
     T_OK(rig_submit(&g, "x",
                     "input: /in\neach: file\nmap: grep . \"$1\" >\"$2\"\nskip-bad: 1\ntries: 1\n"));
     assert_string_equal(rig_wait(&g, "x"), "done");
-    assert_true(can_read(&g, &stranger, "/jobs/x/skipped"));
+    assert_true(can_read(&g, &other_user, "/jobs/x/skipped"));
     add_private_file(&g, "b");
     T_OK(rig_ctl(&g, "x", "resume"));
     assert_string_equal(rig_wait(&g, "x"), "done");
-    assert_false(can_read(&g, &stranger, "/jobs/x/out/b"));
-    assert_false(can_read(&g, &stranger, "/jobs/x/skipped"));
+    assert_false(can_read(&g, &other_user, "/jobs/x/out/b"));
+    assert_false(can_read(&g, &other_user, "/jobs/x/skipped"));
     assert_false(runs_in_private(&g, "input: /in/a\n" COUNT));
-    assert_false(can_read(&g, &stranger, "/jobs/.history/x.1/out/b"));
-    assert_false(can_read(&g, &stranger, "/jobs/.history/x.1/plan"));
+    assert_false(can_read(&g, &other_user, "/jobs/.history/x.1/out/b"));
+    assert_false(can_read(&g, &other_user, "/jobs/.history/x.1/plan"));
     rig_end(&g);
 }
 
