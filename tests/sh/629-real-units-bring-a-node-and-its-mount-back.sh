@@ -22,7 +22,7 @@ for k in 1 2 3; do await_mount $k; done
 say "a job runs, confined, within the restrictions of the node's unit"
 on 1 sh -e >job.log 2>&1 <<'END' || fail "the job"
 echo hello >/mnt/kv/in
-printf 'input: /in\nmap: [ ! -e /run/work ] && tr a-z A-Z\n' >/mnt/kv/jobs/upper.job
+printf 'input: /in\nmap: cd /; [ ! -e run/work ] && tr a-z A-Z\n' >/mnt/kv/jobs/upper.job
 cat /mnt/kv/jobs/upper/wait
 END
 same "$(on 2 'cat /mnt/kv/jobs/upper/out/part-*')" HELLO "the job's output"

@@ -68,7 +68,8 @@ static const char *add_escape(struct narrow *w, const char *p, GString *to)
                                             : NULL;
     if (wider || c == 'W' || c == 'S')
         w->exact = w->same_by_bytes = false;
-    g_string_append(to, wider ? wider : (const char[]){'\\', c, '\0'});
+    const char escape[] = {'\\', c, '\0'};
+    g_string_append(to, wider ? wider : escape);
     return p + 2;
 }
 
