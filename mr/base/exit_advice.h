@@ -12,5 +12,5 @@ static inline void exit_advice_remove(char *reason)
     start = start ? start : strstr(reason, " (if grep found nothing, ");
     const char *end = start ? strchr(start, ')') : NULL;
     if (end)
-        memmove(start, end + 1, strlen(end));
+        memmove(start, end + 1, strlen(end + 1) + 1);
 }
