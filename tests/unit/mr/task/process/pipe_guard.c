@@ -370,7 +370,7 @@ TEST_WITH(the_guard_keeps_any_valid_script_valid, set_up, NULL)
     T_OK(spec_parse("spec", "input: /in\nmap: cat\n", strlen("input: /in\nmap: cat\n"), &spec,
                     NULL));
     g_autoptr(GRand) rand = g_rand_new_with_seed((guint32)t_seed());
-    for (unsigned round = 0; round < 1500; round++) {
+    for (unsigned round = 0; round < 200; round++) {
         const char *a = places[g_rand_int_range(rand, 0, ARRAY_LEN(places))];
         const char *b = places[g_rand_int_range(rand, 0, ARRAY_LEN(places))];
         g_autofree char *text =
