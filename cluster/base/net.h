@@ -15,6 +15,7 @@
 
 #include "cluster/base/buf.h"
 #include "cluster/base/codec.h"
+#include "cluster/base/id_ranges.h"
 
 /* A guest is a client of files, not of keys: a node carries out what its mount asks for. */
 enum role { ROLE_NONE, ROLE_NODE, ROLE_CLIENT, ROLE_ADMIN, ROLE_GUEST };
@@ -26,6 +27,8 @@ struct guest_rights {
     uint32_t uid, gid;
     bool read_only;
     bool privileged; /* may make setuid programs, devices and the like (fs/guest/privilege.c) */
+    /* Of a workstation, else empty: these callers act as themselves, and all others as uid and gid. */
+    struct id_ranges uids, gids;
 };
 
 /* Who is at the other end: from its certificate, or (Unix socket, mode 0600) its owner's trust:

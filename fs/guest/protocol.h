@@ -182,6 +182,15 @@ enum guest_opcode {
     /* Asks whether a RENAME has succeeded whose reply the mount has missed. In: guest_renamed_in. The reply is empty.
      * EIO: it has not, as far as the node knows. ESTALE: the node knows nothing of that binding. */
     GUEST_RENAMED,
+    /* Like GUEST_LEAVE, but the node keeps the locked and the unlinked files for the next node. In: guest_leave_in.
+     * Out: guest_parking, and the list of GUEST_LEAVE. ENOSYS: below level 11. EAGAIN: the node is neither drained
+     * nor stopping, and the mount stays. */
+    GUEST_PARK,
+    /* Like GUEST_REOPEN, and takes over the parked files from the old node. In: guest_parking, and the list. Out: a
+     * guest_resumed for each parked handle that has moved. */
+    GUEST_RESUME,
+    /* To the old node, if no next one is found: drops the parked files. In: guest_parking. The reply is empty. */
+    GUEST_UNPARK,
 };
 
 struct guest_bind_in {
@@ -205,8 +214,8 @@ struct guest_renamed_in {
 
 #define GUEST_EVICTIONS_MAX 4096
 struct guest_watch_in {
-    uint32_t wait; /* GUEST_STAY is answered only after a second or two */
-    uint32_t padding;
+    uint32_t wait;  /* GUEST_STAY is answered only after a second or two */
+    uint32_t parks; /* 1: the mount sends GUEST_PARK */
 };
 enum guest_advice { GUEST_STAY, GUEST_DRAINED, GUEST_STOPPING };
 struct guest_watch_out {
@@ -224,6 +233,16 @@ struct guest_open_file {
     uint64_t dir; /* where a file was last seen */
     uint32_t flags;
     uint32_t name_len; /* the length of its name there, which follows */
+};
+
+struct guest_parking {
+    uint64_t ticket; /* random; 0: there was nothing to park */
+    uint32_t node;   /* the old one */
+    uint32_t padding;
+};
+struct guest_resumed {
+    uint64_t handle;
+    struct guest_file_state state;
 };
 
 #define GUEST_PROGRESS_MAX 1024
