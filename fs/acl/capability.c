@@ -5,7 +5,7 @@
 
 static bool maps(const struct id_map *map, uint32_t id)
 {
-    for (const struct id_range *r = map->ranges; r < map->ranges + map->n; r++)
+    for (const struct id_extent *r = map->ranges; r < map->ranges + map->n; r++)
         if (id >= r->first && id - r->first < r->count)
             return true;
     return false;

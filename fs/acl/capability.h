@@ -21,13 +21,13 @@
 struct volume_caller;
 
 #define CAP_BIT(capability) (UINT64_C(1) << (capability))
-#define ID_RANGES_MAX       340 /* Linux's limit for a uid_map */
+#define ID_EXTENTS_MAX      340 /* Linux's limit for a uid_map */
 
 struct id_map {
     unsigned n;
-    struct id_range {
+    struct id_extent {
         uint32_t first, count;
-    } ranges[ID_RANGES_MAX];
+    } ranges[ID_EXTENTS_MAX];
 };
 
 struct capabilities {

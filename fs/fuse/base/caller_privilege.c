@@ -43,10 +43,10 @@ static void parse_map(char *text, struct id_map *ret)
     int used;
 
     for (ret->n = 0;
-         ret->n < ID_RANGES_MAX && sscanf(text, "%*u %u %u%n", &first, &count, &used) == 2;
+         ret->n < ID_EXTENTS_MAX && sscanf(text, "%*u %u %u%n", &first, &count, &used) == 2;
          text += used)
         if (first != UINT32_MAX)
-            ret->ranges[ret->n++] = (struct id_range){first, count};
+            ret->ranges[ret->n++] = (struct id_extent){first, count};
 }
 
 /* Another namespace has other maps than ours, unless somebody with all capabilities in ours has made it so. The one
