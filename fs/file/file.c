@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include "cluster/base/log.h"
 #include "fs/acl/acl.h"
+#include "fs/handover.h"
 #include "fs/orphan/orphan.h"
 #include "fs/prefetch/prefetch.h"
 #include "fs/tree/tree.h"
@@ -123,6 +124,43 @@ int volume_file_open(struct volume *v, fs_ino ino, int flags, const struct volum
     else
         *ret = f;
     return rc;
+}
+
+uint32_t volume_file_export(const struct volume_file *f)
+{
+    return (f->vn->unnamed ? FILE_UNNAMED : 0) | (f->vn->never_linked ? FILE_NEVER_LINKED : 0);
+}
+
+int volume_file_import(struct volume *v, fs_ino ino, int flags, uint32_t exported,
+                       struct volume_file **ret)
+{
+    uint64_t session = 0;
+    int rc = volume_need_session(v, &session);
+    if (rc)
+        return rc;
+    struct vnode *vn CLEANUP(vnode_put) = vnode_get(v, ino);
+    struct inode n;
+    rc = vnode_newest(vn, &n);
+    if (rc)
+        return rc;
+    if (!S_ISREG(n.mode))
+        return S_ISDIR(n.mode) ? -EISDIR : -ENXIO;
+    /* The handover may still fail, so it proves nothing for the handles of an earlier session. */
+    rc = vnode_opens(vn) ? vnode_hold(vn, session) : 0;
+    if (__atomic_load_n(&vn->lost, __ATOMIC_RELAXED) || (n.flags & INODE_RECLAIMING))
+        return -ESTALE;
+    if (rc)
+        return rc;
+    pthread_mutex_lock(&vn->lock);
+    if (n.nlink == 0 && (exported & FILE_UNNAMED) && !vn->unnamed)
+        vn->unnamed = true;
+    vn->never_linked = n.nlink == 0 && (exported & FILE_NEVER_LINKED);
+    pthread_mutex_unlock(&vn->lock);
+    vnode_held(vn, session);
+    if (n.nlink == 0) /* so that it is reclaimed at its last close, even if the old volume is gone */
+        orphan_add(v, ino);
+    *ret = file_create(TAKE(vn), flags & ~O_TRUNC);
+    return 0;
 }
 
 void volume_file_close(struct volume_file *f)

@@ -6,6 +6,7 @@
 #include <pthread.h>
 #include "cluster/base/thread.h"
 #include "fs/data/data.h"
+#include "fs/lock/lock_claim.h"
 #include "fs/schema/schema.h"
 #include "fs/saved/records.h"
 
@@ -295,6 +296,41 @@ void lock_owners_list_lost(struct lock_owners *o, GArray *ret)
     }
     if (ret->len == before)
         o->sound_session = session;
+}
+
+void lock_owners_export(struct lock_owners *o, fs_ino ino, GArray *ret)
+{
+    const struct owner *w;
+
+    pthread_mutex_lock(&o->lock);
+    for (guint i = 0; (w = owner_at(o, i)); i++) {
+        const struct moving_owner m = {.old_name = w->id, .handle = w->handle, .flock = w->flock};
+        if (w->ino == ino && w->handle)
+            g_array_append_val(ret, m);
+    }
+    pthread_mutex_unlock(&o->lock);
+}
+
+static int record_claimant(struct lock_owners *o, const struct lock_claim *claim,
+                           const struct moving_owner *m)
+{
+    struct volume_lock lock = {.flock = m->flock, .owner = m->new_name, .type = F_RDLCK};
+
+    for (size_t i = 0; i < claim->n_held && lock.type != F_WRLCK; i++)
+        if (claim->held[i].owner == m->old_name && claim->held[i].write)
+            lock.type = F_WRLCK;
+    if (!m->handle)
+        return -EINVAL;
+    return lock_owners_set(o, claim->ino, &lock, m->handle) ? 0 : -ENOLCK;
+}
+
+int lock_owners_claim(struct lock_owners *o, const struct lock_claim *claim)
+{
+    int rc = 0;
+
+    for (size_t i = 0; i < claim->n_owners && rc == 0; i++)
+        rc = record_claimant(o, claim, &claim->owners[i]);
+    return rc ? rc : locks_claim(o->volume, claim);
 }
 
 int lock_owners_getlk(struct lock_owners *o, fs_ino ino, struct volume_lock *lock)

@@ -10,6 +10,11 @@
  * answered or its session has ended (and is fenced). A mount that registers later cannot have such an
  * inode open: an open reads the link count after the inode counts as in use there, and refuses 0.
  *
+ * The exception is a handover (fs/handover.h). The next mount may answer "no" before it, and the old one
+ * after it. So the old mount answers all questions before it lets go. Hence the mount that has the file
+ * when a question is written names it. That one is registered then, and so the asker lists the members,
+ * and looks at its own files, after it has written the question.
+ *
  * The mount that unlinked a file reclaims it. If that mount has ended, others find its orphans by a
  * scan of all shards: each new mount makes one, and so does the mount that removes the registration
  * of the ended one. Mounts look for such registrations before each question, and every ten seconds.
@@ -21,6 +26,7 @@
 #include "fs/orphan/reclaim.h"
 
 #include "cluster/base/thread.h"
+#include "fs/handover.h"
 #include "fs/quota/quota.h"
 
 #define KEEPER_NS    UINT64_C(2000000000)
@@ -82,37 +88,49 @@ static int bury(struct volume *v, uint64_t session)
     return rc > 0 ? 0 : rc;
 }
 
-/* Other mounts that are alive, as a set. */
-static int other_members(struct volume *v, GHashTable **ret)
+/* Adds the other registered mounts to a set. */
+static int list_members(struct volume *v, GHashTable *others)
 {
-    struct txn t CLEANUP(txn_finish) = {0};
+    struct scanner s CLEANUP(scanner_finish) = volume_scanner(v);
+    const uint64_t own = volume_session(v);
     struct key lo, hi;
     range_members(&lo, &hi);
-    txn_scan(&t, key_view(&lo), key_view(&hi), SCAN_ENTRIES_MAX, true);
-    int rc = volume_run_reads(v, &t);
-    if (rc)
-        return rc;
-    GHashTable *live;
-    rc = live_sessions(v, &live);
-    if (rc)
-        return rc;
-    GHashTable *others = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
-    uint64_t own = volume_session(v);
-    for (uint32_t i = 0; i < t.reply.reads[0].n_pairs && rc == 0; i++) {
+    txn_scan(&s.request, key_view(&lo), key_view(&hi), SCAN_ENTRIES_MAX, true);
+    for (const struct kv_pair *p; (p = scanner_next(&s));) {
         uint64_t session;
-        rc = key_parse_session(t.reply.reads[0].pairs[i].key, &session);
-        if (rc || session == own)
-            continue;
-        if (g_hash_table_contains(live, &session))
+        s.err = key_parse_session(p->key, &session);
+        if (s.err == 0 && session != own)
             g_hash_table_add(others, g_memdup2(&session, sizeof(session)));
-        else
-            rc = bury(v, session);
     }
-    g_hash_table_destroy(live);
-    if (rc)
-        g_hash_table_destroy(others);
-    else
-        *ret = others;
+    return s.err;
+}
+
+/* 1: some had ended. */
+static int bury_ended(struct volume *v, GHashTable *members)
+{
+    g_autoptr(GHashTable) live = NULL;
+    int rc = live_sessions(v, &live);
+    GHashTableIter it;
+    void *session;
+    g_hash_table_iter_init(&it, members);
+    while (rc >= 0 && g_hash_table_iter_next(&it, &session, NULL))
+        if (!g_hash_table_contains(live, session))
+            rc = bury(v, *(const uint64_t *)session) ?: 1;
+    return rc;
+}
+
+/* Other mounts that are alive, as a set. One that has ended may have handed its files to a mount that registered after
+ * the list was read, so then it starts over. */
+static int other_members(struct volume *v, GHashTable **ret)
+{
+    g_autoptr(GHashTable) others = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
+    int rc;
+    do {
+        g_hash_table_remove_all(others);
+        rc = list_members(v, others) ?: bury_ended(v, others);
+    } while (rc > 0);
+    if (rc == 0)
+        *ret = TAKE(others);
     return rc;
 }
 
@@ -194,29 +212,81 @@ static int answer(struct keeper *k, uint64_t asker, struct bytes question)
     return rc < 0 ? rc : 0;
 }
 
-static int answer_all(struct keeper *k)
+/* Answers one page of the questions from *from on, and advances that. 1: more follow. */
+static int answer_page(struct keeper *k, struct bytes *from, struct bytes to, struct arena *a)
 {
     struct txn t CLEANUP(txn_finish) = {0};
-    struct key lo, hi;
-    range_questions(&lo, &hi);
-    txn_scan(&t, key_view(&lo), key_view(&hi), SCAN_ENTRIES_MAX, false);
+    txn_scan(&t, *from, to, SCAN_ENTRIES_MAX, false);
     txn_get(&t, KEY(key_walker())); /* goes along, to save quotas a poll of their own */
     int rc = volume_run_reads(k->v, &t);
     if (rc)
         return rc;
     if (t.reply.reads[1].version)
         quota_wake_walker(k->v);
+    const struct kv_result *page = &t.reply.reads[0];
     uint64_t own = volume_session(k->v);
-    k->quiet = t.reply.reads[0].n_pairs ? 0 : k->quiet + 1;
-    if (k->quiet)
-        g_hash_table_remove_all(k->answered); /* the askers may have ended */
-    for (uint32_t i = 0; i < t.reply.reads[0].n_pairs && rc == 0; i++) {
-        uint64_t asker;
-        rc = key_parse_session(t.reply.reads[0].pairs[i].key, &asker);
-        if (rc == 0 && asker != own)
-            rc = answer(k, asker, t.reply.reads[0].pairs[i].value);
+    if (page->n_pairs) {
+        k->quiet = 0;
+        *from = scanner_key_after(page->pairs[page->n_pairs - 1].key, a);
     }
+    for (uint32_t i = 0; i < page->n_pairs && rc == 0; i++) {
+        uint64_t asker;
+        rc = key_parse_session(page->pairs[i].key, &asker);
+        if (rc == 0 && asker != own)
+            rc = answer(k, asker, page->pairs[i].value);
+    }
+    return rc || !page->more ? rc : page->n_pairs ? 1 : -EIO;
+}
+
+static int answer_all(struct keeper *k)
+{
+    struct volume *v = k->v;
+    struct arena a CLEANUP(arena_finish) = {0};
+    struct key lo, hi;
+    range_questions(&lo, &hi);
+    struct bytes from = key_view(&lo);
+    pthread_mutex_lock(&v->lock);
+    k->handovers = v->orphan->handovers;
+    pthread_mutex_unlock(&v->lock);
+    int rc;
+    do
+        rc = answer_page(k, &from, key_view(&hi), &a);
+    while (rc > 0);
+    if (rc)
+        return rc;
+    if (from.p == key_view(&lo).p) { /* there is no question, and the askers may have ended */
+        k->quiet++;
+        g_hash_table_remove_all(k->answered);
+    }
+    pthread_mutex_lock(&v->lock);
+    v->orphan->handovers_answered = k->handovers;
+    pthread_mutex_unlock(&v->lock);
+    return 0;
+}
+
+/* The keeper gives the answers, since it must remember them: a second one to the same question would be "no". */
+static int await_answers(struct volume *v, uint64_t until_ns)
+{
+    int rc = 0;
+    pthread_mutex_lock(&v->lock);
+    const uint64_t number = ++v->orphan->handovers;
+    v->orphan->woken = true;
+    pthread_cond_signal(&v->orphans.wake);
+    for (unsigned tries = 1; rc == 0 && v->orphan->handovers_answered < number; tries++) {
+        pthread_mutex_unlock(&v->lock);
+        rc = clock_mono_ns() < until_ns ? volume_backoff(tries) : -ETIMEDOUT;
+        pthread_mutex_lock(&v->lock);
+    }
+    pthread_mutex_unlock(&v->lock);
     return rc;
+}
+
+/* The session is checked last. If it had ended, a mount may have finished its question without an answer from here. */
+int volume_confirm_handover(struct volume *v, uint64_t session, uint64_t until_ns)
+{
+    g_autoptr(GHashTable) live = NULL;
+    int rc = await_answers(v, until_ns) ?: live_sessions(v, &live);
+    return rc || g_hash_table_contains(live, &session) ? rc : -EIO;
 }
 
 void keeper_answer(struct keeper *k)
@@ -252,6 +322,18 @@ static void collect(struct keeper *k)
     g_array_free(held, TRUE);
 }
 
+/* Keeps those inodes in the question that are neither used here nor in `held`, which may be NULL. */
+static void drop_used(struct keeper *k, GHashTable *held)
+{
+    unsigned kept = 0;
+    for (unsigned i = 0; i < k->asked->len; i++) {
+        fs_ino ino = g_array_index(k->asked, fs_ino, i);
+        if (!(held && g_hash_table_contains(held, &ino)) && !in_use(k->v, ino))
+            g_array_index(k->asked, fs_ino, kept++) = ino;
+    }
+    g_array_set_size(k->asked, kept);
+}
+
 static int ask(struct keeper *k, GHashTable *others)
 {
     struct volume *v = k->v;
@@ -264,10 +346,13 @@ static int ask(struct keeper *k, GHashTable *others)
     txn_renew(&t, KEY(key_question(k->session)), enc_view(&e));
     txn_put(&t, KEY(key_asked()), BYTES_NONE);
     int rc = volume_run_under(v, &t, k->session);
+    if (rc == 0)
+        rc = list_members(v, others);
     if (rc) {
         g_hash_table_destroy(others);
         return rc < 0 ? rc : -EIO;
     }
+    drop_used(k, NULL);
     k->awaited = others;
     k->asked_ns = clock_mono_ns();
     return 0;
@@ -294,6 +379,7 @@ static int begin_question(struct keeper *k)
         rc = other_members(k->v, &others);
     if (rc == 0 && g_hash_table_size(others) == 0) {
         g_hash_table_destroy(others);
+        drop_used(k, NULL);
         reap(k);
         end_question(k);
         return 0;
@@ -354,13 +440,7 @@ static int check_answers(struct keeper *k)
         rc = take_answers(k, held);
     }
     if (rc == 0 && g_hash_table_size(k->awaited) == 0) {
-        unsigned kept = 0;
-        for (unsigned i = 0; i < k->asked->len; i++) {
-            fs_ino ino = g_array_index(k->asked, fs_ino, i);
-            if (!g_hash_table_contains(held, &ino) && !in_use(k->v, ino))
-                g_array_index(k->asked, fs_ino, kept++) = ino;
-        }
-        g_array_set_size(k->asked, kept);
+        drop_used(k, held);
         rc = clear_question(k);
         if (rc == 0)
             reap(k);
@@ -437,13 +517,16 @@ static bool keeper_sleep(const struct keeper *k, uint64_t ns)
     struct volume *v = k->v;
     uint64_t now = clock_mono_ns();
     pthread_mutex_lock(&v->lock);
+    if (v->orphan->handovers_answered < v->orphan->handovers)
+        ns = MIN(ns, ASKING_NS); /* the answers have failed */
     if (!v->stopping && !v->orphan->woken && !v->orphans.released &&
         g_hash_table_size(v->orphans.inos) <= k->seen)
         cond_wait_until(&v->orphans.wake, &v->lock, now + ns);
     v->orphan->woken = false;
     /* More may follow: they are reclaimed together. */
     uint64_t batch = clock_mono_ns() + ASKING_NS;
-    while (!v->stopping && g_hash_table_size(v->orphans.inos) && clock_mono_ns() < batch)
+    while (!v->stopping && g_hash_table_size(v->orphans.inos) && clock_mono_ns() < batch &&
+           v->orphan->handovers == k->handovers)
         cond_wait_until(&v->orphans.wake, &v->lock, batch);
     bool go = !v->stopping;
     pthread_mutex_unlock(&v->lock);

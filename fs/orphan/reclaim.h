@@ -14,6 +14,8 @@ struct orphan_state {
     uint64_t keeper_ns; /* atomic: how often the keeper polls for questions; less often when idle */
     bool woken;         /* volume.lock: another mount has a question for the keeper */
     uint64_t round;     /* the number of the last question asked */
+    /* volume.lock: calls of volume_confirm_handover; those that came before the last complete round of answers */
+    uint64_t handovers, handovers_answered;
 };
 
 /* The keeper's own state; its thread alone uses it. */
@@ -25,6 +27,7 @@ struct keeper {
     uint64_t session;     /* that asked */
     uint64_t asked_ns;    /* when */
     uint64_t members_ns;  /* of the last periodic look for mounts that have ended */
+    uint64_t handovers;   /* orphan_state.handovers when it last began to answer */
     unsigned quiet;       /* steps since a mount had a question */
     unsigned turn;        /* of the orphans */
     unsigned seen;        /* of these: so many can wait, for the last look found them */
