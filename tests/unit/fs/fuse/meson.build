@@ -23,6 +23,8 @@ foreach path, t : {
   'lock_fence': {'sources': ['fuse/base/lock_fence.c', 'fuse/base/process_view.c', 'fuse/base/caller.c',
     'fuse/base/caller_privilege.c', 'acl/capability.c'], 'needs': [declare_dependency(link_args: '-Wl,--wrap=g_file_get_contents')]},
   'mount_unit': {},
+  'opcodes': {'sources': ['fuse/base/caller.c', 'fuse/base/interrupt.c', 'fuse/base/lock_fence.c', 'fuse/relay/kernel.c'],
+    'needs': [fake_cluster_dep, guest_dep, declare_dependency(compile_args: '-ffunction-sections', link_args: '-Wl,--gc-sections')]},
   'permission': {'sources': ['fuse/permission.c', 'acl/acl.c', 'acl/capability.c']},
   'rename_lookup': {'sources': ['fuse/rename_lookup.c', 'fuse/base/threads.c']},
   'snapdir/snapdir_nodes': {'sources': ['fuse/snapdir/snapdir_nodes.c']},
