@@ -31,7 +31,7 @@ same "$(cat guest/locked)" stored "the locked file"
 say "a node is killed, and comes back"
 old=$(serving_node)
 pid=$(node_pid "$old")
-python3 - "$pid" <<'EOF' || fail "the program"
+python3 - "$pid" <<'EOF' &
 import os, select, signal, sys
 node = os.pidfd_open(int(sys.argv[1]))
 for name in "f.new", "log":
@@ -39,8 +39,10 @@ for name in "f.new", "log":
 signal.pidfd_send_signal(node, signal.SIGKILL)
 select.select([node], [], [])
 EOF
+program=$!
 wait "$pid" 2>/dev/null
 node_start_and_meet "$old"
+wait $program || fail "the program" # its exit waits for the end of the node's session
 expect_restart
 wait_for 30 raftfs --restart "$T/guest" || fail "restart the guest" # it refuses until its failover has ended
 same "$(stat -c %s guest/f.new)" 6 "the size"

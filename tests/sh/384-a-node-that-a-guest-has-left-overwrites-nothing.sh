@@ -65,12 +65,15 @@ session=$(sed -n 's/.*changes wait.* session=\([0-9]*\).*/\1/p' guest.log | tail
 say "sync checks a redirection whose node has died"
 old=$(serving_node)
 pid=$(node_pid "$old") # in the redirection, the end of this subshell would flush the file
-{ echo lost && kill -KILL "$pid" && wait "$pid"; } >guest/redirected 2>/dev/null
+{ echo lost && kill -KILL "$pid"; } >guest/redirected &
+program=$!
+wait "$pid" 2>/dev/null
+node_start_and_meet "$old" # the close waits for the end of its session
+wait $program
 expect_fail sync guest/redirected -- "Input/output error"
 sync guest/redirected || fail "the loss is reported twice"
 
 if [ "$(by_tier short long)" = long ]; then
-    node_start_and_meet "$old"
     touch guest/other || fail "changes do not go on"
     say "the node resumes after its session has expired"
     fail_over expired STOP

@@ -235,6 +235,99 @@ TEST_WITH(a_change_succeeds_when_the_node_needs_a_new_session, set_up, tear_down
     T_COUNT(k_mkdir(&program, TOP, "d", 0755));
 }
 
+/* --- an error is final --- */
+
+static void expect_save_elsewhere_to_stay(void)
+{
+    T_COUNT(k_lookup(&observer.lab, TOP, "f"));
+    T_OK(k_open(&observer.lab, f, O_RDWR, &fh));
+    T_OK(k_write(&observer.lab, f, fh, "new"));
+    T_OK(k_flush(&observer.lab, f, fh, 1));
+    resume();
+    assert_string_equal(k_read(&observer.lab, f, fh), "new");
+}
+
+TEST_WITH(the_data_of_a_failed_close_does_not_land_later, set_up, tear_down)
+{
+    T_OK(k_write(&program, f, fh, "old"));
+    servers[1].state = HIDDEN;
+    T_ERRNO(EIO, k_flush(&program, f, fh, 1));
+    expect_save_elsewhere_to_stay();
+}
+
+TEST_WITH(the_data_of_a_failed_fsync_does_not_land_later, set_up, tear_down)
+{
+    const struct fuse_fsync_in in = {.fh = fh};
+
+    T_OK(k_write(&program, f, fh, "old"));
+    servers[1].state = HIDDEN;
+    T_ERRNO(EIO, ASK(&program, FUSE_FSYNC, f, &in, NULL));
+    expect_save_elsewhere_to_stay();
+}
+
+TEST_WITH(a_failed_write_does_not_land_later_after_a_reconnect, set_up, tear_down)
+{
+    delays = true;
+    T_ERRNO(EIO, k_write(&program, f, fh, "old"));
+    expect_save_elsewhere_to_stay();
+}
+
+TEST_WITH(a_failed_write_that_the_node_has_buffered_does_not_land_later, set_up, tear_down)
+{
+    delays = true;
+    before_request = deliver_delayed;
+    T_ERRNO(EIO, k_write(&program, f, fh, "old"));
+    expect_save_elsewhere_to_stay();
+}
+
+TEST_WITH(a_signal_ends_the_wait_but_not_the_error, set_up, tear_down)
+{
+    stop_with_buffered_data();
+    T_ERRNO(EIO, k_flush(&program, f, fh, 1));
+    T_ERRNO(EINTR, change_mode());
+}
+
+TEST_WITH(the_failed_close_of_a_reader_does_not_wait, set_up, tear_down)
+{
+    uint64_t reader;
+
+    T_OK(k_open(&program, f, O_RDONLY, &reader));
+    T_OK(k_lock(&program, FUSE_SETLK, f, reader, 1, F_RDLCK));
+    stop_with_buffered_data();
+    T_ERRNO(EIO, k_flush(&program, f, reader, 1));
+    assert_false(nodes->binding.waiting);
+}
+
+TEST_WITH(an_error_of_the_present_node_costs_no_message, set_up, tear_down)
+{
+    T_OK(k_write(&program, f, fh, "old"));
+    const uint64_t before = messages;
+    T_ERRNO(EIO, k_write(&program, f, fh + 1000, "new"));
+    assert_int_equal(messages, before + 1);
+}
+
+static struct client_cancel no_signal = {.fd = -1};
+
+static void ignore_signal(void)
+{
+    no_signal.fired = false;
+    before_reply = ignore_signal;
+}
+
+TEST_WITH(an_error_does_not_wait_forever_for_the_rewrite_of_another_program, set_up, tear_down)
+{
+    begin_rewrite(&program);
+    fake_full(observer.cluster, false);
+    abandon_unlink();
+    assert_true(nodes->binding.doubt);
+    ignore_signal();
+    const int r = relay_nodes_settle(nodes, true, &no_signal);
+    before_reply = NULL;
+    T_OK(r);
+    assert_false(nodes->binding.record->outstanding);
+    expect_rewrite_to_succeed(&program);
+}
+
 /* --- a rename whose answer is lost --- */
 
 /* Node 1 has the request in its socket. `meanwhile` runs before the next message arrives. */

@@ -283,7 +283,7 @@ TEST_WITH(another_guest_neither_has_the_mark_nor_ends_it, set_up, tear_down)
 TEST_WITH(an_updater_that_died_with_its_node_holds_the_mark_until_its_release, set_up, tear_down)
 {
     write_twice();
-    servers[1].state = HIDDEN;
+    servers[1].state = STOPPED;
     T_ERRNO(EIO, sync_handle(reopen(O_RDONLY)));
     restart_process();
     const uint64_t reader = reopen(O_RDONLY); /* waits until the mark is due */
