@@ -14,7 +14,8 @@
 #include "fs/fuse/relay/failover_impl.h"
 #include "fs/saved/rename_attempt.h"
 
-#define RESOLVE_MS 500 /* the watcher has to notice soon that the node stops */
+#define RESOLVE_MS  500 /* the watcher has to notice soon that the node stops */
+#define RESOLVE_MAX 10  /* attempts before an error has the binding retired */
 
 struct unflushed {
     uint64_t handle;
@@ -55,7 +56,7 @@ static uint64_t handle_of(const uint8_t *request)
 }
 
 /* Readers close and lock files, too, and must not wait. */
-static bool is_change(const uint8_t *request)
+bool relay_is_change(const uint8_t *request)
 {
     switch (opcode_of(request)) {
     case FUSE_FLUSH:
@@ -151,6 +152,14 @@ static struct guest_settle_in settle_request(const struct relay_binding *b, bool
         {b->record->session, b->record->ticket}, .node = b->record->node, .retire = retire};
 }
 
+/* doubt: as it was before the request that has settled it. */
+static void end_doubt(struct relay_binding *b, uint64_t doubt)
+{
+    if (b->doubt == doubt)
+        b->doubt = 0;
+    save(b);
+}
+
 /* The request's generation fences the abandoned changes that have not arrived yet. */
 void relay_binding_resolve(struct relay_nodes *n, uint32_t node, struct client_cancel *cancel)
 {
@@ -171,10 +180,8 @@ void relay_binding_resolve(struct relay_nodes *n, uint32_t node, struct client_c
     if (r == -ERR_TIMEOUT)
         relay_nodes_interrupt(n, node, q.unique);
     pthread_mutex_lock(&n->lock);
-    if (r == 0 && q.error == 0 && b->doubt == doubt) {
-        b->doubt = 0;
-        save(b);
-    }
+    if (r == 0 && q.error == 0)
+        end_doubt(b, doubt);
     pthread_mutex_unlock(&n->lock);
 }
 
@@ -270,19 +277,44 @@ static int renew(struct relay_nodes *n, uint32_t node, struct client_cancel *can
 
 /* --- requests --- */
 
-int relay_nodes_settle(struct relay_nodes *n, struct client_cancel *cancel)
+/* Settles the binding at its own node and keeps it, so that other programs go on. -ERR_BUSY: try again. */
+static int resolve(struct relay_nodes *n, uint32_t node, struct client_cancel *cancel)
 {
-    uint32_t node;
-    int r;
+    struct relay_binding *b = &n->binding;
+    const struct guest_settle_in in = settle_request(b, false);
+    const uint64_t doubt = b->doubt;
+    struct enc out CLEANUP(enc_finish) = {0};
+    const int r = query(n, node, GUEST_SETTLE, bytes_of(&in, sizeof(in)), cancel, &out);
 
-    do {
+    if (r == 0)
+        end_doubt(b, doubt);
+    return r > 0 ? -ERR_BUSY : r;
+}
+
+/* A node never finds a valid binding settled while other programs keep it busy or rewrite a file. So in the end it is
+ * retired, which holds their changes back. */
+int relay_nodes_settle(struct relay_nodes *n, bool unanswered, struct client_cancel *cancel)
+{
+    const struct relay_binding *b = &n->binding;
+    unsigned attempts = 0;
+    uint32_t node;
+    int r = -ERR_BUSY;
+
+    pthread_mutex_lock(&n->lock);
+    const uint16_t epoch = b->record->epoch;
+    while (r == -ERR_BUSY && b->record->outstanding && b->record->epoch == epoch) {
+        pthread_mutex_unlock(&n->lock);
         r = relay_need_node(n, cancel, &node);
         pthread_mutex_lock(&n->lock);
-        if (r == 0 && !is_bound(&n->binding, node))
+        if (r < 0 || b->record->epoch != epoch)
+            break;
+        if (!is_bound(b, node))
             r = renew(n, node, cancel);
-        pthread_mutex_unlock(&n->lock);
-    } while (r == -ERR_BUSY);
-    return r;
+        else if (unanswered && b->doubt)
+            r = attempts++ < RESOLVE_MAX ? resolve(n, node, cancel) : renew(n, node, cancel);
+    }
+    pthread_mutex_unlock(&n->lock);
+    return r == -ERR_BUSY ? 0 : r;
 }
 
 static int ask_change(struct relay_nodes *n, struct relay_ask *a, uint32_t node, struct buf **ret,
@@ -335,7 +367,7 @@ int relay_binding_ask(struct relay_nodes *n, struct relay_ask *a, uint32_t node,
     struct relay_binding *b = &n->binding;
     const uint8_t *request = a->body + RELAY_HEAD;
 
-    if (is_change(request))
+    if (relay_is_change(request))
         return ask_change(n, a, node, ret, ret_answer);
     pthread_mutex_lock(&n->lock);
     const uint64_t began = b->clock;

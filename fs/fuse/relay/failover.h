@@ -74,8 +74,12 @@ NODISCARD int relay_nodes_ask(struct relay_nodes *n, struct relay_ask *a, struct
  * the answer; its errno, which is positive; or an error as above. */
 NODISCARD int relay_nodes_query(struct relay_nodes *n, unsigned opcode, struct bytes in,
                                 struct client_cancel *cancel, struct enc *ret);
-/* Waits until no node that the mount has left can store a change any more. */
-NODISCARD int relay_nodes_settle(struct relay_nodes *n, struct client_cancel *cancel);
+/* Whether this request is sent under a binding (binding.c). */
+bool relay_is_change(const uint8_t *request);
+/* Waits until no node that the mount has left can store a change any more. unanswered: a change has ended with
+ * -ERR_CLOSED, so it also waits until the present node has stored or dropped that. */
+NODISCARD int relay_nodes_settle(struct relay_nodes *n, bool unanswered,
+                                 struct client_cancel *cancel);
 /* Sends a request without a reply, best effort. node 0: the current one. False: it may not have arrived. */
 bool relay_nodes_tell(struct relay_nodes *n, uint32_t node, unsigned opcode, struct bytes in);
 /* Asks the node in that way to abort a request. */

@@ -158,7 +158,7 @@ static bool seems_done(const struct relay_call *c, const struct rename_attempt *
     if (names_have_moved(c, a))
         return true;
     pthread_mutex_unlock(&c->u->lock);
-    const int r = relay_nodes_settle(c->u->nodes, c->ask->cancel);
+    const int r = relay_nodes_settle(c->u->nodes, true, c->ask->cancel);
     pthread_mutex_lock(&c->u->lock);
     return r == 0 && names_have_moved(c, a);
 }

@@ -466,6 +466,17 @@ static int serve(struct relay_call *c)
     }
 }
 
+/* Whether a program is about to hear that its change has failed. r: the result of serve. */
+static bool reports_failed_change(const struct relay_call *c, int r)
+{
+    if ((r < 0 ? err_errno(r) : c->error) != EIO)
+        return false;
+    if (c->head.opcode != FUSE_FLUSH)
+        return c->head.opcode == FUSE_FSYNC || relay_is_change(c->ask->body + RELAY_HEAD);
+    const struct saved_guest_handle *h = relay_handle_find(c->u, c->handle);
+    return !h || (h->flags & O_ACCMODE) != O_RDONLY;
+}
+
 int relay_unsynced_ask(struct relay_unsynced *u, struct relay_ask *a, struct buf **ret,
                        struct bytes *ret_answer)
 {
@@ -477,7 +488,11 @@ int relay_unsynced_ask(struct relay_unsynced *u, struct relay_ask *a, struct buf
     lost_locks_observe(&c, r);
     if (r == 0)
         show_written_size(&c);
+    const bool has_failed = reports_failed_change(&c, r);
     pthread_mutex_unlock(&u->lock);
+    /* The user may next save the file elsewhere. EIO stays if a signal ends the wait: a loss is reported only once. */
+    if (has_failed)
+        (void)!relay_nodes_settle(u->nodes, r == -ERR_CLOSED, a->cancel);
     if (r < 0)
         return r;
     *ret = TAKE(c.reply);
