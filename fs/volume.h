@@ -62,11 +62,19 @@ static inline unsigned ino_hash(const void *key)
 #define FS_FILE_MAX     (UINT64_C(1) << 46) /* 64 TiB */
 #define FS_APPEND_MAX   MIB(1)
 
+/* The gid of a caller that can create files only in setgid directories; elsewhere -EACCES. */
+#define VOLUME_NO_GID UINT32_MAX
+
+struct id_ranges;
+
 struct volume_caller {
     uint32_t uid, gid, pid;
     uint32_t umask;
     const uint32_t *groups; /* supplementary, may be NULL */
     unsigned n_groups;
+    /* Unless NULL, it is a member of whichever of these groups suit it, and of no other. Then gid is only that of
+     * its new files. Borrowed. */
+    const struct id_ranges *possible_groups;
     bool may_be_mapped; /* an ID-mapped mount may give it the file permissions of other IDs */
     /* Its privileges. Only the functions of fs/acl/capability.h read these. */
     bool capable; /* all of them: raftfs itself, or root where there is no process to ask */

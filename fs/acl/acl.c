@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <unistd.h>
+#include "cluster/base/id_ranges.h"
 #include "fs/schema/schema.h"
 
 #define XATTR_VERSION 2
@@ -161,6 +162,8 @@ void acl_grant_all(struct acl *acl, uint32_t uid)
 
 bool acl_caller_in_group(const struct volume_caller *who, uint32_t gid)
 {
+    if (who->possible_groups)
+        return id_ranges_contain(who->possible_groups, gid);
     bool found = who->gid == gid;
     for (unsigned i = 0; !found && who->groups && i < who->n_groups; i++)
         found = who->groups[i] == gid;
@@ -197,7 +200,7 @@ static bool entries_permit(const struct acl *acl, const struct volume_attr *a,
             continue;
         if (grants(e->perm & limit, mask))
             return true;
-        member = true;
+        member = !who->possible_groups;
     }
     return !member && grants(a->mode, mask);
 }
@@ -209,6 +212,8 @@ static bool permissions_permit(const struct acl *acl, const struct volume_attr *
         return grants(a->mode >> 6, mask);
     if (acl && acl->n && acl_matters(a, who))
         return entries_permit(acl, a, who, mask);
+    if (who->possible_groups && grants(a->mode, mask))
+        return true;
     return grants(acl_caller_in_group(who, a->gid) ? a->mode >> 3 : a->mode, mask);
 }
 

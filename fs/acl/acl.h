@@ -69,6 +69,7 @@ void acl_from_mode(uint32_t mode, struct acl *ret); /* three entries */
 /* Gives a user and the mask all permissions. Changes nothing if the ACL is empty or full. */
 void acl_grant_all(struct acl *acl, uint32_t uid);
 
+/* Also true of a group that it may be in (possible_groups). */
 bool acl_caller_in_group(const struct volume_caller *who, uint32_t gid);
 /* Whether it may leave the setgid bit on a file with this owner and group, when it sets the mode. */
 bool acl_may_setgid(const struct volume_caller *who, uint32_t uid, uint32_t gid);

@@ -246,21 +246,24 @@ int inode_number(struct volume *v, const struct inode *parent, uint32_t mode, fs
     return volume_new_ino(v, parent->ino, shard, ret);
 }
 
-/* *parent may be a hint, so a refusal by its quota counts only if it still has that. 1: it has not. */
+/* *parent may be a hint, so a refusal by its quota or mode counts only if it still has that. 1: it has not. */
 static int confirm_refusal(struct volume *v, int rc, struct inode *parent)
 {
-    const uint32_t quota = parent->quota;
-    if (rc != -EDQUOT && rc != -EXDEV)
+    const uint32_t quota = parent->quota, mode = parent->mode;
+    if (rc != -EDQUOT && rc != -EXDEV && rc != -EACCES)
         return rc;
     int err = inode_get_dir(v, parent->ino, false, parent);
-    return err ? err : parent->quota != quota ? 1 : rc;
+    return err ? err : parent->quota != quota || parent->mode != mode ? 1 : rc;
 }
 
 /* Runs a transaction that creates an inode, if the quota allows that. t->reply.failed is valid after 1. */
-static int run_creation(struct volume *v, struct txn *t, struct inode *parent, uint32_t uid)
+static int run_creation(struct volume *v, struct txn *t, struct inode *parent,
+                        const struct inode *n)
 {
     struct quota_hold hold;
-    int rc = quota_reserve(v, parent->quota, uid, (struct quota_usage){.files = 1}, &hold);
+    int rc = n->gid == VOLUME_NO_GID
+                 ? -EACCES
+                 : quota_reserve(v, parent->quota, n->uid, (struct quota_usage){.files = 1}, &hold);
     if (rc)
         return confirm_refusal(v, rc, parent); /* as if compare 0 had failed */
     txn_same_quota(t, parent);
@@ -283,9 +286,9 @@ static int make_once(struct volume *v, struct inode *parent, const char *name,
     txn_put_inode(&t, n);
     n->tail = BYTES_NONE;
     put_dentry(v, &t, parent->ino, name, n);
-    rc = run_creation(v, &t, parent, n->uid);
+    rc = run_creation(v, &t, parent, n);
     struct inode existing;
-    if (rc == -EDQUOT && name_get(v, parent->ino, name, &existing) == 0)
+    if ((rc == -EDQUOT || rc == -EACCES) && name_get(v, parent->ino, name, &existing) == 0)
         return -EEXIST;
     if (rc > 0) {
         rc = why_not(v, &t, parent->ino, parent);
@@ -353,7 +356,7 @@ int unnamed_make(struct volume *v, fs_ino dir, const struct volume_caller *who, 
         txn_put_inode(&t, &n);
         n.tail = BYTES_NONE;
         txn_put(&t, KEY(key_orphan(n.ino)), BYTES_NONE);
-        rc = run_creation(v, &t, &parent, n.uid);
+        rc = run_creation(v, &t, &parent, &n);
         n.atime = n.mtime = n.ctime = n.btime = t.reply.time;
         if (rc <= 0)
             break;

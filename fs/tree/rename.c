@@ -226,7 +226,7 @@ static int plan_whiteout(struct rename *r)
         rc = inode_number(r->v, &r->from_dir, what.mode, &r->whiteout.ino);
     if (rc == 0)
         inode_plan(&r->from_dir, r->who, &what, &r->whiteout);
-    return rc;
+    return rc == 0 && r->whiteout.gid == VOLUME_NO_GID ? -EACCES : rc;
 }
 
 /* After a refusal the directories are read, for they may have other quotas by now: then 1. */
