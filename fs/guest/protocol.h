@@ -56,6 +56,9 @@ static inline int guest_flags_decode(uint32_t flags)
 /* In an INTERRUPT, instead of a request's number: all of the mount that wait for a lock. */
 #define GUEST_ALL_WAITERS UINT64_MAX
 
+/* The uid of a LOOKUP from a workstation that is to succeed if it would for any of its users. */
+#define GUEST_ANY_USER UINT32_MAX
+
 /* --- generations --- */
 
 /* A mount moves to its next generation, modulo 2^16, when it abandons a request that has an effect
@@ -227,6 +230,12 @@ struct guest_leave_in {
     uint32_t force; /* else EBUSY, and nothing is done, while the mount holds a lock */
     uint32_t padding;
 };
+/* Among the flags of a guest_open_file of a workstation: a guest_user precedes the name, and counts in name_len.
+ * Without it, the opener is the caller of the GUEST_REOPEN. */
+#define GUEST_HAS_OPENER (1U << 31)
+struct guest_user {
+    uint32_t uid, gid;
+};
 struct guest_open_file {
     uint64_t handle;
     uint64_t ino; /* 0: it must not be reopened */
@@ -278,6 +287,7 @@ enum guest_lease_flags {
     GUEST_NAME_FOUND = 1 << 2,
     GUEST_NAME_LEASED = 1 << 3,
     GUEST_HAS_ACL = 1 << 4,
+    GUEST_NAME_PRIVATE = 1 << 5, /* the name's lease is only for the caller's uid */
 };
 struct guest_lease_out {
     uint32_t flags;
