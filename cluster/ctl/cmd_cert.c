@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* raftfsctl cert: the certificates of known_certs.h. Only `revoke` and `replace` need the cluster. */
+/* raftfsctl cert: the certificates of known_certs.h. Only `revoke`, `replace` and `add --uids` need the cluster. */
 #include <errno.h>
 #include <inttypes.h>
 #include <signal.h>
@@ -8,6 +8,8 @@
 #include <time.h>
 #include <unistd.h>
 #include "cluster/base/clock.h"
+#include "cluster/base/level.h"
+#include "cluster/base/text/id_list.h"
 #include "cluster/base/text/key_text.h"
 #include "cluster/ctl/cert_name.h"
 #include "cluster/ctl/commands.h"
@@ -18,7 +20,8 @@
 #include "cluster/setup/cluster_files.h"
 #include "cluster/setup/machine_key.h"
 
-#define DAY_S 86400
+#define DAY_S         86400
+#define LEVEL_POLL_US 100000
 
 static const char *role_of(const struct tls_cert *c)
 {
@@ -35,6 +38,9 @@ static char *limits_of(const struct tls_peer *p)
 {
     if (p->role != ROLE_GUEST)
         return g_strdup("");
+    const struct id_list uids = id_list_of(&p->uids), gids = id_list_of(&p->gids);
+    if (p->uids.n > 0)
+        return g_strdup_printf("  %s, uids %s, gids %s", p->directory, uids.text, gids.text);
     g_autofree char *user = p->one_user ? g_strdup_printf(" as %u:%u", p->uid, p->gid) : NULL;
     return g_strdup_printf("  %s%s%s", p->directory, user ? user : "",
                            p->privileged ? ", privileged" : "");
@@ -104,32 +110,85 @@ static char *tidy_path(const char *path)
 struct limits {
     gboolean read_only, privileged, admin;
     char *directory, *user; /* NULL: none */
+    char **uids, **gids;    /* one for each time that the option is given */
 };
 
 static void limits_clear_p(struct limits *l)
 {
     g_free(l->directory);
     g_free(l->user);
+    g_strfreev(l->uids);
+    g_strfreev(l->gids);
 }
 
-/* Either makes it a guest, which gets no keys, so that it can be held to them. */
+static int parse_ranges(const char *option, char **lists, struct id_ranges *ret)
+{
+    struct errmsg msg;
+    for (; *lists; lists++)
+        if (id_list_add(ret, *lists, &msg) < 0)
+            return ctl_usage("cert add: %s: %s", option, msg.text);
+    return CTL_OK;
+}
+
+static int apply_ranges(const struct limits *l, struct tls_peer *p)
+{
+    if (!l->uids)
+        return ctl_usage("cert add: --gids names the groups of the users of --uids: give both");
+    if (l->user)
+        return ctl_usage("cert add: give either --uid for one user, or --uids for several");
+    if (l->privileged)
+        return ctl_usage(
+            "cert add: with --uids root counts as nobody, so it cannot be --privileged");
+    p->one_user = true;
+    p->uid = p->gid = ID_NOBODY;
+    const int status = parse_ranges("--uids", l->uids, &p->uids);
+    return status != CTL_OK ? status
+                            : parse_ranges("--gids", l->gids ? l->gids : l->uids, &p->gids);
+}
+
+/* An older node would refuse the certificate, so its guest could not fail over. A new cluster needs a moment to
+ * reach its level. False: the error was printed. */
+static bool nodes_accept(struct ctl *ctl, const struct tls_peer *is)
+{
+    if (is->uids.n == 0)
+        return true;
+    const uint64_t deadline_ns = clock_deadline(ctl->timeout_s * UINT64_C(1000));
+    struct client *CLEANUP(client_destroy) c = ctl_connect(ctl, true);
+    if (!c)
+        return ctl_error("cert add: --uids needs the running cluster"), false;
+    while (client_level(c) < LEVEL_11 && clock_mono_ns() < deadline_ns &&
+           client_probe(c, ctl->timeout_s * 1000, NULL) == 0)
+        g_usleep(LEVEL_POLL_US);
+    if (client_level(c) >= LEVEL_11)
+        return true;
+    (void)ctl_error("cert add: --uids needs feature level %u, but the cluster is at %u; "
+                    "`raftfsctl upgrade` shows why",
+                    LEVEL_11, client_level(c));
+    return false;
+}
+
+/* A directory or users make it a guest, which gets no keys, so that it can be held to them. */
 static int apply_limits(const struct limits *l, struct tls_peer *ret)
 {
-    *ret = (struct tls_peer){.role = l->directory || l->user ? ROLE_GUEST : ROLE_CLIENT,
-                             .read_only = l->read_only,
-                             .privileged = l->privileged};
+    const bool has_ranges = l->uids || l->gids;
+    *ret =
+        (struct tls_peer){.role = l->directory || l->user || has_ranges ? ROLE_GUEST : ROLE_CLIENT,
+                          .read_only = l->read_only,
+                          .privileged = l->privileged};
     if (l->admin && (ret->role == ROLE_GUEST || l->read_only || l->privileged))
         return ctl_usage(
             "cert add: an administrator may do everything, so --admin takes no other option");
     if (l->admin)
         ret->role = ROLE_ADMIN;
+    if (has_ranges && apply_ranges(l, ret) != CTL_OK)
+        return CTL_USAGE;
     if (l->privileged && (ret->role != ROLE_GUEST || l->read_only))
         return ctl_usage("cert add: --privileged is for a guest that may write: give it with "
                          "--subtree or --uid, and without --read-only");
     g_autofree char *path = tidy_path(l->directory ? l->directory : "/");
     if (l->user && !parse_user(l->user, ret))
-        return ctl_usage("cert add: --uid: expected numbers such as 1000 or 1000:100, not \"%s\"",
-                         l->user);
+        return ctl_usage("cert add: --uid: expected numbers such as 1000 or 1000:100, not \"%s\"%s",
+                         l->user, strpbrk(l->user, "-,") ? "; --uids takes ranges" : "");
     if (ret->role == ROLE_GUEST &&
         g_strlcpy(ret->directory, path, sizeof(ret->directory)) >= sizeof(ret->directory))
         return ctl_usage(
@@ -159,14 +218,11 @@ static bool was_added(const char *dir, const char *name, const struct tls_peer *
     g_autofree char *path = g_strdup_printf("%s/%s.crt", dir, name);
     struct tls_cert cert;
     struct errmsg msg;
-    const struct tls_peer *was = &cert.who;
     return files_exist("%s/%s.conf", dir, name) && tls_read_cert(path, &cert, &msg) == 0 &&
-           was->role == is->role && was->read_only == is->read_only &&
-           was->privileged == is->privileged && was->one_user == is->one_user &&
-           was->uid == is->uid && was->gid == is->gid && strcmp(was->directory, is->directory) == 0;
+           tls_same_rights(&cert.who, is);
 }
 
-static int add(const struct ctl *ctl, const char *dir, const char *name, const struct limits *l)
+static int add(struct ctl *ctl, const char *dir, const char *name, const struct limits *l)
 {
     struct errmsg msg;
     struct tls_peer is;
@@ -180,6 +236,8 @@ static int add(const struct ctl *ctl, const char *dir, const char *name, const s
                name, name);
         return CTL_OK;
     }
+    if (!nodes_accept(ctl, &is))
+        return CTL_FAILED;
     int err = cluster_cert_add(dir, ctl->conf, name, &is, &msg);
     if (err == -ERR_EXISTS)
         return ctl_error(
@@ -205,7 +263,7 @@ static int add_uninterrupted(const struct ctl *ctl, const char *dir, const char 
     return err;
 }
 
-static int add_by_ssh(const struct ctl *ctl, const char *name, const struct limits *l,
+static int add_by_ssh(struct ctl *ctl, const char *name, const struct limits *l,
                       const struct deploy_options *o, bool with_ca)
 {
     struct errmsg msg;
@@ -227,7 +285,7 @@ static int add_by_ssh(const struct ctl *ctl, const char *name, const struct limi
                          dir, name);
     if (exists && !cert_name_check_files(ctl, dir, (const char *[]){name, NULL}, "cert add"))
         return CTL_FAILED;
-    if (!deploy_check(d, ctl->conf))
+    if ((!exists && !nodes_accept(ctl, &is)) || !deploy_check(d, ctl->conf))
         return CTL_FAILED;
     if (!exists && add_uninterrupted(ctl, dir, name, &is, &msg) < 0)
         return ctl_error("%s", msg.text);
@@ -466,6 +524,10 @@ int cmd_cert(struct ctl *ctl, const struct ctl_command *self, int argc, char **a
          "add: allow only this directory, as a path within raftfs, e.g. /home/ann", "DIR"},
         {"uid", 0, 0, G_OPTION_ARG_FILENAME, &l.user,
          "add: perform every operation as this user and group", "UID[:GID]"},
+        {"uids", 0, 0, G_OPTION_ARG_FILENAME_ARRAY, &l.uids,
+         "add: let these users act as themselves, e.g. 1000-1999; all others are nobody", "RANGES"},
+        {"gids", 0, 0, G_OPTION_ARG_FILENAME_ARRAY, &l.gids,
+         "add: their groups, e.g. 100,1000-1999; the default is as --uids", "RANGES"},
         {"privileged", 0, 0, G_OPTION_ARG_NONE, &l.privileged,
          "add: let the guest create setuid programs, devices and file capabilities", NULL},
         {"admin", 0, 0, G_OPTION_ARG_NONE, &l.admin, "add: create an administrator", NULL},
@@ -490,7 +552,7 @@ int cmd_cert(struct ctl *ctl, const struct ctl_command *self, int argc, char **a
     g_autofree char *ca_key = g_build_filename(dir, "ca.key", NULL);
     static const char *const signing[] = {"add", "renew", "replace", "rotate", NULL};
     const char *verb = argv[1];
-    if ((l.read_only || l.privileged || l.admin || l.directory || l.user) &&
+    if ((l.read_only || l.privileged || l.admin || l.directory || l.user || l.uids || l.gids) &&
         strcmp(verb, "add") != 0)
         return ctl_usage("cert %s: permissions can only be given to cert add", verb);
     if (all && (strcmp(verb, "renew") != 0 || argc != 2))

@@ -93,13 +93,15 @@ static int register_files(const GArray *all, struct client *c, uint64_t deadline
     int err = 0;
     for (guint i = 0; i < all->len && err == 0;) {
         struct enc e CLEANUP(enc_finish) = {0};
+        struct arena a CLEANUP(arena_finish) = {0};
         struct client_cert page[CERTS_PAGE];
         struct msg_cert_register m = {.certs = page};
         for (; i < all->len && m.n_certs < CERTS_PAGE; i++) {
             const struct known_cert *k = KNOWN_CERT(all, i);
-            const struct client_cert cert = client_cert_of(&k->is.who, k->is.ends);
+            const struct client_cert cert = client_cert_of(&a, &k->is.who, k->is.ends);
             if (k->is.who.cluster == client_cluster(c) && !k->is_revoked &&
-                k->listed_ends < k->is.ends && client_cert_is_valid(&cert))
+                k->listed_ends < k->is.ends && client_cert_is_valid(&cert) &&
+                client_cert_level(&cert) <= client_level(c))
                 page[m.n_certs++] = cert;
         }
         enc_cert_register(&e, &m);

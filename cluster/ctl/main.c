@@ -91,6 +91,8 @@ static const struct ctl_command commands[] = {
      "cert list                      show roles and expiry dates\n"
      "cert add NAME [--read-only] [--subtree DIR] [--uid UID[:GID]] [--privileged]\n"
      "                               create certificate, key and configuration for a client\n"
+     "cert add NAME --uids RANGES [--gids RANGES] [--subtree DIR] [--read-only]\n"
+     "                               the same for a workstation: root and other users are nobody\n"
      "cert add NAME --admin          the same for an administrator\n"
      "cert add NAME --ssh=[USER@]HOST [--mount DIR] [--with-ca]\n"
      "                               also set up that machine\n"

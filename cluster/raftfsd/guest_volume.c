@@ -150,7 +150,7 @@ static int start_keeper(struct guest_service *s, const struct guest_rights *firs
 {
     if (s->has_keeper)
         (void)pthread_join(s->keeper, NULL); /* it has let go of the lock, and returns */
-    s->may_found = !first->read_only && strcmp(first->directory, "/") == 0;
+    s->may_found = !first->read_only && first->uids.n == 0 && strcmp(first->directory, "/") == 0;
     s->founder_uid = first->one_user ? first->uid : 0;
     s->founder_gid = first->one_user ? first->gid : 0;
     s->has_keeper = pthread_create(&s->keeper, NULL, keeper_main, s) == 0;

@@ -25,7 +25,7 @@ static uint64_t add_cert(struct held_keys *h, const char *dir, const char *file,
     if (!g_file_test(path, G_FILE_TEST_IS_REGULAR) || tls_read_cert(path, cert, &msg) < 0 ||
         cert->who.cluster != cluster)
         return 0;
-    const struct client_cert c = client_cert_of(&cert->who, cert->ends);
+    const struct client_cert c = client_cert_of(&h->arena, &cert->who, cert->ends);
     if (!client_cert_is_valid(&c) || c.key == m->used)
         return 0;
     m->certs[m->n_certs++] = c;

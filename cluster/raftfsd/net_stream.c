@@ -153,7 +153,8 @@ void stream_handshake(struct uv_conn *c)
     }
     size_t at = strlen(c->text);
     g_snprintf(c->text + at, sizeof(c->text) - at, " (%s)", who.name);
-    const struct client_cert cert = client_cert_of(&who, tls_peer_ends(c->tls));
+    CLEANUP(arena_finish) struct arena a = {0};
+    const struct client_cert cert = client_cert_of(&a, &who, tls_peer_ends(c->tls));
     const struct net_peer peer = {
         .role = who.role,
         .node = who.node,

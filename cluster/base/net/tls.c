@@ -299,10 +299,8 @@ void tls_ctx_destroy(struct tls_ctx *ctx)
 
 static bool is_same_holder(const struct tls_peer *a, const struct tls_peer *b)
 {
-    return a->cluster == b->cluster && a->role == b->role && a->node == b->node &&
-           a->read_only == b->read_only && a->privileged == b->privileged &&
-           a->one_user == b->one_user && a->uid == b->uid && a->gid == b->gid &&
-           strcmp(a->name, b->name) == 0 && strcmp(a->directory, b->directory) == 0;
+    return a->cluster == b->cluster && a->node == b->node && strcmp(a->name, b->name) == 0 &&
+           tls_same_rights(a, b);
 }
 
 int tls_ctx_refresh(struct tls_ctx *ctx, struct errmsg *msg)

@@ -7,6 +7,8 @@
  *   OU=node | client | admin | guest               the role, first of the OUs
  *   OU=read-only                                   optional, client and guest: may not write
  *   OU=uid-<n>, OU=gid-<n>                         optional, guest only, both: all is done as these
+ *   OU=uids-<a>[-<b>], OU=gids-<a>[-<b>]           optional, one for each range: a workstation's users
+ *                                                  and groups; both, with nobody's uid and gid
  *   OU=privileged                                  optional, guest only: may make setuid programs
  *   description=<path>                             guest only: the directory that it may use
  *   CN=n<node id> for a node, else a name of 1..64 letters, digits, '-', '_', '.', '@'
@@ -39,6 +41,7 @@ struct tls_peer {
     bool privileged; /* role guest: see guest_rights */
     bool one_user; /* role guest: all is done as uid and gid */
     uint32_t uid, gid;
+    struct id_ranges uids, gids; /* role guest: see guest_rights */
     uint64_t key; /* of the certificate: the first 64 bits of its hash, which its renewal keeps */
     char name[TLS_NAME_MAX + 1]; /* the CN */
     char directory[TLS_DIRECTORY_MAX +
@@ -48,9 +51,12 @@ struct tls_peer {
 /* Of a guest; the directory is borrowed from p. */
 static inline struct guest_rights tls_guest_rights(const struct tls_peer *p)
 {
-    return (struct guest_rights){p->directory, p->one_user,  p->uid,
-                                 p->gid,       p->read_only, p->privileged};
+    return (struct guest_rights){p->directory, p->one_user,   p->uid,  p->gid,
+                                 p->read_only, p->privileged, p->uids, p->gids};
 }
+
+/* Do both have one role, and the same limits? */
+bool tls_same_rights(const struct tls_peer *a, const struct tls_peer *b);
 
 struct tls_ctx;
 struct tls_conn;

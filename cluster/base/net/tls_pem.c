@@ -10,6 +10,7 @@
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include "cluster/base/codec.h"
+#include "cluster/base/text/id_list.h"
 
 int tls_lib_error(struct errmsg *msg, int code, const char *what)
 {
@@ -123,6 +124,8 @@ static const struct {
 
 #define UID_PREFIX "uid-"
 #define GID_PREFIX "gid-"
+#define UIDS       "uids-"
+#define GIDS       "gids-"
 #define READ_ONLY  "read-only"
 #define PRIVILEGED "privileged"
 #define ID_MAX     (UINT32_MAX - 1) /* the last one means "none" to chown(2) */
@@ -217,6 +220,33 @@ static bool parse_id(const char *s, const char *prefix, bool *has, uint32_t *ret
     return *has = true;
 }
 
+static bool parse_range(const char *s, const char *prefix, struct id_ranges *ranges)
+{
+    return g_str_has_prefix(s, prefix) && id_list_add(ranges, s + strlen(prefix), NULL) == 0;
+}
+
+/* Ranges add to the rights of nobody, so that each check for one user applies to a workstation too. */
+static bool ranges_ok(const struct tls_peer *p)
+{
+    if (p->uids.n == 0 || p->gids.n == 0)
+        return p->uids.n == p->gids.n;
+    return p->role == ROLE_GUEST && p->one_user && p->uid == ID_NOBODY && p->gid == ID_NOBODY &&
+           !p->privileged;
+}
+
+static bool same_ranges(const struct id_ranges *a, const struct id_ranges *b)
+{
+    return a->n == b->n && memcmp(a->at, b->at, a->n * sizeof(*a->at)) == 0;
+}
+
+bool tls_same_rights(const struct tls_peer *a, const struct tls_peer *b)
+{
+    return a->role == b->role && a->read_only == b->read_only && a->privileged == b->privileged &&
+           a->one_user == b->one_user && a->uid == b->uid && a->gid == b->gid &&
+           same_ranges(&a->uids, &b->uids) && same_ranges(&a->gids, &b->gids) &&
+           strcmp(a->directory, b->directory) == 0;
+}
+
 static bool parse_unit(const char *s, struct subject *is)
 {
     struct tls_peer *peer = &is->peer;
@@ -230,8 +260,10 @@ static bool parse_unit(const char *s, struct subject *is)
         return peer->read_only = peer->role == ROLE_CLIENT || peer->role == ROLE_GUEST;
     if (strcmp(s, PRIVILEGED) == 0 && !peer->privileged)
         return peer->privileged = peer->role == ROLE_GUEST;
-    return peer->role == ROLE_GUEST && (parse_id(s, UID_PREFIX, &is->has_uid, &peer->uid) ||
-                                        parse_id(s, GID_PREFIX, &is->has_gid, &peer->gid));
+    return peer->role == ROLE_GUEST &&
+           (parse_id(s, UID_PREFIX, &is->has_uid, &peer->uid) ||
+            parse_id(s, GID_PREFIX, &is->has_gid, &peer->gid) ||
+            parse_range(s, UIDS, &peer->uids) || parse_range(s, GIDS, &peer->gids));
 }
 
 static bool parse_directory(const X509_NAME_ENTRY *e, struct tls_peer *peer)
@@ -299,6 +331,8 @@ bool tls_subject_parse(const X509 *cert, struct tls_peer *ret, const char **ret_
         (peer->role == ROLE_GUEST) != (peer->directory[0] != '\0'))
         return false;
     peer->one_user = is.has_uid;
+    if (!ranges_ok(peer))
+        return false;
     if (peer->role == ROLE_NODE) {
         uint64_t node;
         *ret_reason = "the certificate's CN is not n<node id>";
@@ -324,6 +358,18 @@ static bool add_id(X509_NAME *name, const char *prefix, uint32_t id)
     return add(name, "OU", text);
 }
 
+static bool add_ranges(X509_NAME *name, const char *prefix, const struct id_ranges *ranges)
+{
+    const struct id_list list = id_list_of(ranges);
+    g_auto(GStrv) parts = g_strsplit(list.text, ",", -1);
+    for (char **part = parts; *part; part++) {
+        g_autofree char *text = g_strconcat(prefix, *part, NULL);
+        if (!add(name, "OU", text))
+            return false;
+    }
+    return true;
+}
+
 static bool add_rights(X509_NAME *name, const struct tls_peer *who)
 {
     if (who->read_only && !add(name, "OU", READ_ONLY))
@@ -335,13 +381,18 @@ static bool add_rights(X509_NAME *name, const struct tls_peer *who)
     if (who->one_user &&
         (!add_id(name, UID_PREFIX, who->uid) || !add_id(name, GID_PREFIX, who->gid)))
         return false;
-    return add(name, "description", who->directory);
+    return add_ranges(name, UIDS, &who->uids) && add_ranges(name, GIDS, &who->gids) &&
+           add(name, "description", who->directory);
 }
 
 static int check_rights(const struct tls_peer *who, struct errmsg *msg)
 {
     if (who->read_only && who->role != ROLE_CLIENT && who->role != ROLE_GUEST)
         return errmsg_set(msg, -ERR_CONFIG, "only a client's certificate can be read-only");
+    if (!ranges_ok(who))
+        return errmsg_set(msg, -ERR_CONFIG,
+                          "only an unprivileged guest that acts as nobody can have ranges, and "
+                          "then of both users and groups");
     if (who->role != ROLE_GUEST)
         return 0;
     if (!directory_ok(who->directory))

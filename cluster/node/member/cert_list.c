@@ -18,7 +18,8 @@ static const struct group *ready_group(struct node *n)
 
 static bool is_news(const struct group *g0, const struct client_cert *cert)
 {
-    return certs_judge(kv_certs(g0->kv), cert) > 0 && !revoked_has(kv_revoked(g0->kv), cert->key);
+    return client_cert_level(cert) <= node_level(g0->node) &&
+           certs_judge(kv_certs(g0->kv), cert) > 0 && !revoked_has(kv_revoked(g0->kv), cert->key);
 }
 
 static void on_answer(void *ctx, int err, unsigned type, struct bytes body)
@@ -101,9 +102,12 @@ int serve_cert_register(struct conn *c, uint64_t id, struct bytes body)
     struct msg_cert_register m;
     if (dec_cert_register(body, &c->node->scratch, &m) < 0)
         return MALFORMED;
-    for (uint32_t i = 0; i < m.n_certs; i++)
+    for (uint32_t i = 0; i < m.n_certs; i++) {
         if (!client_cert_is_valid(&m.certs[i]))
             return -ERR_INVALID;
+        if (client_cert_level(&m.certs[i]) > node_level(c->node))
+            return -ERR_BUSY;
+    }
     struct group *g = group_asked(c, id, 0);
     return g ? group_propose_for(g, c, id, KV_CMD_CERTS, body) : 0;
 }

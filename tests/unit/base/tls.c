@@ -94,6 +94,25 @@ TEST(a_guests_certificate_tells_what_it_may_use)
     assert_true(may.read_only && !may.one_user);
 }
 
+TEST(a_workstations_certificate_keeps_its_ranges_when_it_is_renewed)
+{
+    struct tls_peer who = {
+        .role = ROLE_GUEST, .name = "desk", .one_user = true, .directory = "/home"};
+    who.uid = who.gid = ID_NOBODY;
+    who.uids = (struct id_ranges){1, {{1000, 1999}}};
+    who.gids = (struct id_ranges){2, {{100, 100}, {4000000000, UINT32_MAX - 1}}};
+    make("ca", "desk", who);
+    renew("desk");
+    const struct tls_peer peer = peer_of("desk");
+    const struct guest_rights may = tls_guest_rights(&peer);
+    assert_true(may.one_user && may.uid == ID_NOBODY && may.gid == ID_NOBODY);
+    assert_memory_equal(&may.uids, &who.uids, sizeof(who.uids));
+    assert_memory_equal(&may.gids, &who.gids, sizeof(who.gids));
+    assert_true(tls_same_rights(&peer, &who));
+    who.gids.at[0].last++;
+    assert_false(tls_same_rights(&peer, &who));
+}
+
 /* --- who is refused --------------------------------------------------------------------------- */
 
 static void both_refuse(struct pair *p, int who, const char *reason)
@@ -250,6 +269,32 @@ TEST(a_subject_that_is_not_exactly_ours_is_refused)
     char reason[256];
     forge("right", right);
     assert_int_equal(serve_stranger(TLS1_3_VERSION, "right", reason, sizeof(reason)), 0);
+}
+
+/* Is a guest's certificate with these further units accepted? */
+static bool takes_units(const char *units)
+{
+    const char *subject[32] = {"O", ORG, "OU", "guest", "description", "/", "CN", "x"};
+    g_auto(GStrv) each = g_strsplit(units, " ", -1);
+    char reason[256];
+    for (unsigned i = 0; each[i]; i++) {
+        subject[8 + 2 * i] = "OU";
+        subject[9 + 2 * i] = each[i];
+    }
+    forge("units", subject);
+    return serve_stranger(TLS1_3_VERSION, "units", reason, sizeof(reason)) == 0;
+}
+
+TEST(ranges_are_accepted_only_for_an_unprivileged_nobody)
+{
+    assert_true(takes_units("uid-65534 gid-65534 uids-5-9 gids-5"));
+    assert_false(takes_units("uids-5-9 gids-5"));
+    assert_false(takes_units("uid-0 gid-65534 uids-5-9 gids-5"));
+    assert_false(takes_units("uid-65534 gid-0 uids-5-9 gids-5"));
+    assert_false(takes_units("uid-65534 gid-65534 uids-5-9"));
+    assert_false(takes_units("uid-65534 gid-65534 gids-5"));
+    assert_false(takes_units("uid-65534 gid-65534 uids-0-9 gids-5"));
+    assert_false(takes_units("uid-65534 gid-65534 uids-5-9 gids-5 privileged"));
 }
 
 /* Nothing holds its owner to that uid, so it would be a key to everybody's files. */
@@ -417,6 +462,8 @@ TEST(keys_are_renewed_before_too_many_records_were_sent_under_them)
 #define S(fn) cmocka_unit_test_setup(fn, set_up)
 T_MAIN(S(both_ends_learn_who_the_other_is), S(a_guests_certificate_tells_what_it_may_use),
        S(a_clients_certificate_for_one_uid_is_refused),
+       S(a_workstations_certificate_keeps_its_ranges_when_it_is_renewed),
+       S(ranges_are_accepted_only_for_an_unprivileged_nobody),
        S(keys_are_renewed_before_too_many_records_were_sent_under_them),
        S(a_clients_role_and_read_only_are_read_from_its_certificate),
        S(a_server_refuses_a_certificate_of_another_ca), S(a_client_refuses_a_server_of_another_ca),
