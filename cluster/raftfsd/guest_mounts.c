@@ -15,6 +15,8 @@
 #define WATCH_NS UINT64_C(500000000) /* a watch is answered by the first tick after so long */
 #define ALIVE_NS                                                                                   \
     UINT64_C(3000000000) /* a mount that has not renewed it for so long is not waited for */
+/* The list also has nodes that forward requests, and mounts that look for a node. */
+#define LISTED_MAX (2 * GUESTS_MAX)
 
 struct mount {
     uint64_t key, number;
@@ -75,7 +77,7 @@ void guest_mounts_note(struct guest_service *s, const struct guest_request *q,
 {
     struct mount *m = find_mount(s, q->key, q->mount);
     uint64_t now = clock_mono_ns();
-    if (!m && s->mounts->len < GUESTS_MAX && !guest_request_is_farewell(q)) {
+    if (!m && s->mounts->len < LISTED_MAX && !guest_request_is_farewell(q)) {
         m = g_new0(struct mount, 1);
         m->key = q->key;
         m->number = q->mount;

@@ -108,11 +108,15 @@ static void carry_out(struct guest_request *q)
     size_t begin = frame_begin(&q->answer);
     enc_files_reply(&q->answer, &m); /* the answer is last: its length, and no byte of it */
     size_t at = q->answer.n;
-    guests_serve_observed(s->guests, q->key, q->mount, &q->rights, q->wants, &q->observer,
-                          &q->answer);
+    if (q->forwarded)
+        guests_serve_forwarded(s->guests, q->wants, &q->answer);
+    else
+        guests_serve_observed(s->guests, q->key, q->mount, &q->rights, q->wants, &q->observer,
+                              &q->answer);
     if (q->head.opcode == GUEST_SETTLE && error_of(q, at) == -EREMOTE)
         set_error(q, at, guest_settle_forward(s, q));
     q->ends_mount |= q->head.opcode == GUEST_LEAVE && error_of(q, at) == 0;
+    q->ends_mount |= error_of(q, at) == -EUSERS; /* it has no place here */
     int r = guest_volume_leave(s, q->lane) ? ended(q, at) : 0;
     if (r < 0) {
         refuse(q, r);

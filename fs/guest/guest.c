@@ -2,10 +2,12 @@
 /* The table of guest mounts, and the dispatch of their requests. */
 #include <poll.h>
 #include "cluster/base/clock.h"
+#include "cluster/base/log.h"
 #include "cluster/base/thread.h"
 #include "fs/guest/impl.h"
 
 #define CANCEL_POLL_MS 50
+#define VISIT_MS       15000 /* a mount checks the node that it uses three times as often */
 
 static void on_evict(void *ctx, const fs_ino *inos, size_t n)
 {
@@ -68,13 +70,16 @@ static struct guest *find_guest(struct guests *all, uint64_t key, uint64_t mount
     return NULL;
 }
 
-static bool is_below_limit(const struct guests *all, uint64_t key)
+/* Returns whose places are all taken, or NULL. */
+static const char *exhausted_limit(const struct guests *all, uint64_t key)
 {
     unsigned same = 0;
 
     for (guint i = 0; i < all->mounts->len; i++)
         same += ((const struct guest *)all->mounts->pdata[i])->key == key;
-    return all->mounts->len < GUESTS_MAX && same < GUESTS_MAX_OF_KEY;
+    return same >= GUESTS_MAX_OF_KEY        ? "certificate"
+           : all->mounts->len >= GUESTS_MAX ? "node"
+                                            : NULL;
 }
 
 void guest_end(struct guest *g)
@@ -93,15 +98,10 @@ void guest_end(struct guest *g)
 static int enter(struct guests *all, uint64_t key, uint64_t mount, const struct guest_rights *make,
                  struct guest **ret)
 {
-    int rc = 0;
-
     pthread_mutex_lock(&all->lock);
     struct guest *g = find_guest(all, key, mount);
-    if (!g && !make)
-        rc = -ENOENT;
-    else if (!g && !is_below_limit(all, key))
-        rc = -EUSERS;
-    else if (!g)
+    const char *limit = !g && make ? exhausted_limit(all, key) : NULL;
+    if (!g && make && !limit)
         g = guest_create(all, key, mount, make);
     if (g) {
         g->heard_ns = clock_mono_ns();
@@ -109,7 +109,12 @@ static int enter(struct guests *all, uint64_t key, uint64_t mount, const struct 
         *ret = g;
     }
     pthread_mutex_unlock(&all->lock);
-    return rc;
+    if (limit)
+        log_limited(LOG_WARN, "guest mounts",
+                    "too many guests limit=%s directory=\"%s\": a node serves %d of one "
+                    "certificate and %d in all; more must use another node",
+                    limit, make->directory, GUESTS_MAX_OF_KEY, GUESTS_MAX);
+    return g ? 0 : limit ? -EUSERS : -ENOENT;
 }
 
 /* --- requests ----------------------------------------------------------------------------------- */
@@ -126,6 +131,7 @@ static void op_begin(struct op *r)
         volume_thread_cancel(&r->cancel);
     pthread_mutex_lock(&all->lock);
     g_ptr_array_add(all->running, r);
+    r->guest->has_stayed |= r->kind && !guest_checks_root(&r->head);
     /* The mount may have ended since the request arrived, and then nothing would cancel a wait for
      * a lock. With refs 0 this is the final cleanup, which must run. */
     if (r->cancels && (all->cancelled || (r->guest->ended && r->guest->refs > 0)))
@@ -245,6 +251,8 @@ static int execute(struct op *r)
         rc = find_inode(r);
     if (rc == 0 && (r->kind->flags & OP_CHANGES) && r->rights->read_only)
         rc = -EROFS;
+    if (rc == 0 && guest_opens_file(r->head.opcode) && guest_has_effect(r->head.opcode, &r->in))
+        rc = handle_may_add(r);
     if (rc == 0)
         rc = binding_run(r);
     if (rc == -EINTR && ((r->kind->flags & OP_CHANGES) || r->head.opcode == FUSE_OPEN))
@@ -307,6 +315,24 @@ void guests_serve_observed(struct guests *all, uint64_t key, uint64_t mount,
         answer->n = begin;
 }
 
+void guests_serve_forwarded(struct guests *all, struct bytes request, struct enc *answer)
+{
+    const size_t begin = answer->n;
+    struct guest unlisted = {.all = all, .rights = {.directory = "/", .read_only = true}};
+    struct op r = {.guest = &unlisted, .rights = &unlisted.rights, .answer = answer};
+
+    (void)enc_room(answer, sizeof(struct fuse_out_header));
+    int rc = op_parse(&r, request);
+    if (rc == 0 && !(r.kind->flags & OP_FORWARDED))
+        rc = -ENOSYS;
+    if (rc == 0) {
+        op_begin(&r);
+        rc = r.kind->run(&r);
+        op_end(&r);
+    }
+    finish_answer(&r, begin, rc);
+}
+
 void guests_take_evictions(struct guests *all, uint64_t key, uint64_t mount, struct enc *ret)
 {
     pthread_mutex_lock(&all->lock);
@@ -323,15 +349,25 @@ void op_answer(struct op *r, const void *p, size_t n)
 
 /* --- the end of mounts -------------------------------------------------------------------------- */
 
-/* Unlists one mount that has been silent since then. The caller gets the list's reference. */
-static struct guest *take_silent(struct guests *all, uint64_t since_ns)
+/* A mount that looks for a node takes a place on each one that it checks. Such a place holds nothing, so a full node
+ * frees it early. With the lock held. */
+static bool has_expired(const struct guest *g, uint64_t now_ns)
+{
+    const uint64_t silent_ms = now_ns > g->heard_ns ? (now_ns - g->heard_ns) / 1000000 : 0;
+
+    return silent_ms >= GUEST_SILENCE_MS ||
+           (silent_ms >= VISIT_MS && !g->has_stayed && exhausted_limit(g->all, g->key));
+}
+
+/* Unlists one mount that has expired. The caller gets the list's reference. */
+static struct guest *take_silent(struct guests *all, uint64_t now_ns)
 {
     struct guest *found = NULL;
 
     pthread_mutex_lock(&all->lock);
     for (guint i = 0; !found && i < all->mounts->len; i++) {
         struct guest *g = all->mounts->pdata[i];
-        if (g->heard_ns <= since_ns)
+        if (has_expired(g, now_ns))
             found = g;
     }
     if (found)
@@ -360,7 +396,6 @@ static void sweep_all(struct guests *all, uint64_t now_ns)
 
 void guests_tick(struct guests *all, uint64_t now_ns)
 {
-    const uint64_t silence = GUEST_SILENCE_MS * UINT64_C(1000000);
     struct guest *g;
 
     pthread_mutex_lock(&all->lock);
@@ -368,7 +403,7 @@ void guests_tick(struct guests *all, uint64_t now_ns)
     pthread_mutex_unlock(&all->lock);
     for (; lingering; lingering = g_slist_delete_link(lingering, lingering))
         guest_unref(lingering->data);
-    while (now_ns > silence && (g = take_silent(all, now_ns - silence)))
+    while ((g = take_silent(all, now_ns)))
         guest_unref(g);
     sweep_all(all, now_ns);
 }

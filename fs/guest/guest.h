@@ -25,6 +25,9 @@
 #define GUEST_SILENCE_MS  60000
 #define GUESTS_MAX        256 /* mounts at one node; of one certificate: */
 #define GUESTS_MAX_OF_KEY 32
+#define HANDLES_MAX       8192 /* of one mount; of all of a certificate, and of all: */
+#define HANDLES_OF_KEY    16384
+#define HANDLES_ALL       65536
 /* Limits on requests that wait for a lock: at one node, of one mount, and of one of its users. */
 #define GUESTS_WAITING_MAX      2304
 #define GUESTS_WAITING_OF_MOUNT 600
@@ -65,6 +68,8 @@ struct guest_observer {
 void guests_serve_observed(struct guests *g, uint64_t key, uint64_t mount,
                            const struct guest_rights *rights, struct bytes request,
                            const struct guest_observer *observer, struct enc *answer);
+/* guests_serve for a request that another node has forwarded. It belongs to no mount, so a full node serves it too. */
+void guests_serve_forwarded(struct guests *g, struct bytes request, struct enc *answer);
 
 /* For the reply to GUEST_WATCH: appends the unlinked files that this mount's kernel should forget.
  * Never blocks. */

@@ -38,10 +38,11 @@ void handles_free(struct guest *g)
     g_list_free(all);
 }
 
-/* With the lock held. A guest can create any number of mounts, so those of one certificate share a
- * limit. */
-static bool is_below_limit(const struct guest *g)
+/* With the lock held. Returns whose handles are all taken, or NULL. A guest can create any number of mounts, so those
+ * of one certificate share a limit. A file that was open on another node would be lost, so it may exceed the shared limits. */
+static const char *exhausted_limit(const struct guest *g, bool was_open)
 {
+    const unsigned factor = was_open ? 2 : 1;
     const struct guests *all = g->all;
     unsigned same = 0;
 
@@ -49,8 +50,27 @@ static bool is_below_limit(const struct guest *g)
         const struct guest *other = all->mounts->pdata[i];
         same += other->key == g->key ? g_hash_table_size(other->handles) : 0;
     }
-    return g_hash_table_size(g->handles) < HANDLES_MAX && same < HANDLES_OF_KEY &&
-           all->handles < HANDLES_ALL;
+    if (g_hash_table_size(g->handles) >= HANDLES_MAX)
+        return "mount";
+    if (same >= factor * HANDLES_OF_KEY)
+        return "certificate";
+    return all->handles >= factor * HANDLES_ALL ? "node" : NULL;
+}
+
+static int refuse_handle(const struct op *r, const char *limit)
+{
+    log_limited(LOG_WARN, "guest open files",
+                "too many open files of guests limit=%s directory=\"%s\": more get ENFILE", limit,
+                r->rights->directory);
+    return -ENFILE;
+}
+
+int handle_may_add(struct op *r)
+{
+    pthread_mutex_lock(&r->guest->all->lock);
+    const char *limit = exhausted_limit(r->guest, false);
+    pthread_mutex_unlock(&r->guest->all->lock);
+    return limit ? refuse_handle(r, limit) : 0;
 }
 
 static uint64_t next_number(struct guest *g)
@@ -67,7 +87,8 @@ int handle_add(struct op *r, fs_ino ino, int flags, struct volume_file *file, ui
     struct guests *all = g->all;
 
     pthread_mutex_lock(&all->lock);
-    int rc = !is_below_limit(g) ? -ENFILE : g_hash_table_contains(g->handles, number) ? -EEXIST : 0;
+    const char *limit = exhausted_limit(g, *number != 0);
+    int rc = limit ? -ENFILE : g_hash_table_contains(g->handles, number) ? -EEXIST : 0;
     if (rc == 0) {
         struct handle *h = g_new0(struct handle, 1);
         *h = (struct handle){.guest = g,
@@ -84,7 +105,7 @@ int handle_add(struct op *r, fs_ino ino, int flags, struct volume_file *file, ui
     pthread_mutex_unlock(&all->lock);
     if (rc)
         volume_file_close(file);
-    return rc;
+    return limit ? refuse_handle(r, limit) : rc;
 }
 
 static void unref_listed(gpointer h)

@@ -19,10 +19,7 @@
 #include "fs/lock/lock.h"
 #include "fs/schema/schema.h"
 
-#define INODES_MAX     16384 /* of one mount; the kernel looks evicted ones up again */
-#define HANDLES_MAX    8192  /* of one mount; of all of a certificate, and of all: */
-#define HANDLES_OF_KEY 16384
-#define HANDLES_ALL    65536
+#define INODES_MAX 16384 /* of one mount; the kernel looks evicted ones up again */
 /* The flags of open(2) that the volume uses. */
 #define VOLUME_OPEN_FLAGS (O_ACCMODE | O_APPEND | O_TRUNC | O_SYNC | O_DSYNC | O_DIRECT)
 
@@ -45,8 +42,9 @@ struct guests {
 struct guest {
     struct guests *all;
     uint64_t key, mount;
-    unsigned refs; /* one for the list of mounts, one for each request */
-    bool ended;    /* no longer listed */
+    unsigned refs;   /* one for the list of mounts, one for each request */
+    bool ended;      /* no longer listed */
+    bool has_stayed; /* it has asked for more than whether this node works */
     bool has_generation;
     uint16_t generation; /* the newest that a request had */
     uint16_t epoch;      /* of the binding; 0: there is none */
@@ -140,9 +138,10 @@ struct op {
 enum {                 /* of a request */
        OP_CHANGES = 1, /* refused if the guest may only read */
        OP_NO_INODE = 2,
-       OP_SILENT = 4,   /* no answer, not even an error */
-       OP_HANDLE = 8,   /* about an open file: -EIO where others get -ESTALE */
-       OP_FLUSHES = 16, /* .. and only completes earlier requests, wherever the file is by now */
+       OP_SILENT = 4,     /* no answer, not even an error */
+       OP_HANDLE = 8,     /* about an open file: -EIO where others get -ESTALE */
+       OP_FLUSHES = 16,   /* .. and only completes earlier requests, wherever the file is by now */
+       OP_FORWARDED = 32, /* a node may send it; op.guest is then unlisted, and has no tables */
 };
 struct op_kind {
     uint8_t fixed;       /* bytes before the strings */
@@ -314,6 +313,8 @@ struct handle {
 };
 void handles_init(struct guest *g);
 void handles_free(struct guest *g);
+/* For a request that would create or truncate the file before handle_add can refuse it. -ENFILE. */
+NODISCARD int handle_may_add(struct op *r);
 /* Takes ownership of the file, even on failure. *number: 0 to allocate one, or the number that it
  * had on another node. -ENFILE: too many handles; -EEXIST. */
 NODISCARD int handle_add(struct op *r, fs_ino ino, int flags, struct volume_file *file,

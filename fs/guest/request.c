@@ -65,7 +65,8 @@ static const struct op_kind own_kinds[] = {
     [GUEST_STAMPS - GUEST_WATCH] = {0, "", true, OP_NO_INODE, op_stamps},
     [GUEST_RELINK - GUEST_WATCH] = {FIXED(link), "n", false, OP_CHANGES, op_relink},
     [GUEST_BIND - GUEST_WATCH] = {FIXED(bind), "", false, OP_NO_INODE, op_bind},
-    [GUEST_SETTLE - GUEST_WATCH] = {FIXED(settle), "", false, OP_NO_INODE, op_settle},
+    [GUEST_SETTLE -
+        GUEST_WATCH] = {FIXED(settle), "", false, OP_NO_INODE | OP_FORWARDED, op_settle},
     [GUEST_PROGRESS - GUEST_WATCH] = {0, "", true, OP_NO_INODE, op_progress},
     [GUEST_LEASE - GUEST_WATCH] = {FIXED(lease), "", true, OP_NO_INODE, op_lease},
     [GUEST_RENAMED - GUEST_WATCH] = {FIXED(renamed), "", false, OP_NO_INODE, op_renamed},

@@ -45,7 +45,7 @@ static void forward(struct bytes request, struct enc *answer)
     if (servers[in.node].state == STOPPED)
         return;
     enc_reset(answer);
-    guests_serve(servers[in.node].guests, 0, 0, &program.rights, request, answer);
+    guests_serve_forwarded(servers[in.node].guests, request, answer);
 }
 
 /* A program that has to wait is interrupted. */
