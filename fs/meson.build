@@ -43,7 +43,7 @@ fs_dep = declare_dependency(
 
 # The files of guests, for nodes.
 guest_lib = static_library('guest',
-  'guest/attr.c', 'guest/binding.c',
+  'guest/attr.c', 'guest/binding.c', 'guest/caller.c',
   'guest/fence.c', 'guest/file_state.c', 'guest/files.c', 'guest/guest.c', 'guest/handles.c', 'guest/handover.c', 'guest/inodes.c', 'guest/locks.c',
   'guest/names.c', 'guest/observe.c', 'guest/permissions.c', 'guest/privilege.c', 'guest/request.c', 'guest/subtree.c',
   'guest/claims.c', 'guest/links.c', 'guest/waiters.c',

@@ -128,7 +128,7 @@ static uint32_t certificate_of(const struct client *c)
     if (!client_guest(c, &rights))
         return client_reads_only(c) ? IPC_READ_ONLY : 0;
     return IPC_GUEST | (rights.read_only ? IPC_READ_ONLY : 0U) |
-           (rights.one_user ? IPC_ONE_USER : 0U);
+           (rights.one_user && rights.uids.n == 0 ? IPC_ONE_USER : 0U);
 }
 
 static void choose_kind(struct server *s, uint32_t certificate)

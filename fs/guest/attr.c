@@ -248,6 +248,8 @@ int op_setxattr(struct op *r)
     if (rc == 0)
         rc = privilege_may_xattr(r, false);
     op_take_verdict(r, CAP_FSETID, !(in->flags & GUEST_XATTR_KILL_SGID));
+    if (in->flags & GUEST_XATTR_KILL_SGID) /* the kernel knows that it is not in the file's group */
+        r->who.possible_groups = NULL;
     return rc ? rc
               : volume_setxattr(r->volume, r->ino, r->name, r->data.p, r->data.n,
                                 (int)(in->flags & ~GUEST_XATTR_KILL_SGID), &r->who);

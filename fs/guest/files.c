@@ -63,12 +63,13 @@ static int check_for_kernel(struct op *r, const struct volume_attr *a, int flags
 {
     const struct volume_caller plain = {.uid = r->head.uid, .gid = r->head.gid};
     const struct volume_caller member = {.uid = r->head.uid, .gid = a->gid};
+    const bool has_groups = !r->rights->one_user || op_from_workstation(r);
     struct volume_attr dir;
     int rc = volume_getattr(r->volume, r->ino, &dir);
 
     if (rc)
         return rc;
-    if (!S_ISREG(a->mode) || (a->has_acl && a->uid != r->head.uid && !r->rights->one_user) ||
+    if (!S_ISREG(a->mode) || (a->has_acl && a->uid != r->head.uid && has_groups) ||
         ((flags & O_TRUNC) && (a->mode & 0111) && inode_is_open(r->guest, a->ino)) ||
         ((dir.mode & S_ISVTX) && a->uid != r->head.uid))
         return -ESTALE;

@@ -209,16 +209,6 @@ void guest_unref(struct guest *g)
     g_free(g);
 }
 
-static void identify(struct op *r)
-{
-    bool one = r->rights->one_user;
-
-    r->who = (struct volume_caller){.uid = one ? r->rights->uid : r->head.uid,
-                                    .gid = one ? r->rights->gid : r->head.gid,
-                                    .pid = r->head.pid,
-                                    .capable = (one ? r->rights->uid : r->head.uid) == 0};
-}
-
 static int find_inode(struct op *r)
 {
     const uint64_t nodeid = r->head.nodeid;
@@ -257,6 +247,8 @@ static int execute(struct op *r)
         rc = binding_run(r);
     if (rc == -EINTR && ((r->kind->flags & OP_CHANGES) || r->head.opcode == FUSE_OPEN))
         r->guest->aborts++;
+    if (rc == -EACCES)
+        op_explain_refusal(r);
     links_end_request(r);
     if (ends_leases)
         lease_holder_end_change(&r->guest->holder);
@@ -300,7 +292,7 @@ void guests_serve_observed(struct guests *all, uint64_t key, uint64_t mount,
         rc = enter(all, key, mount, silent ? NULL : rights, &g);
     if (rc == 0) {
         r.guest = g;
-        identify(&r);
+        op_act_as(&r, (struct guest_user){r.head.uid, r.head.gid});
         op_begin(&r);
         rc = execute(&r);
         op_end(&r);
@@ -386,7 +378,7 @@ static void sweep_all(struct guests *all, uint64_t now_ns)
     for (guint i = 0; i < mounts->len; i++) {
         struct guest *g = mounts->pdata[i];
         struct op r = {.guest = g, .rights = &g->rights};
-        identify(&r);
+        op_act_as(&r, (struct guest_user){0});
         op_begin(&r);
         inodes_sweep(&r, now_ns);
         op_end(&r);

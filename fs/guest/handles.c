@@ -96,6 +96,7 @@ int handle_add(struct op *r, fs_ino ino, int flags, struct volume_file *file, ui
                              .refs = 1,
                              .ino = ino,
                              .flags = flags,
+                             .opener = {r->who.uid, r->who.gid},
                              .file = file};
         g_hash_table_insert(g->handles, &h->number, h);
         all->handles++;

@@ -21,13 +21,16 @@ static void hand_over(struct op *r, struct handle *h)
         return;
     const struct location at = inode_location(r->guest, h->ino);
     const bool moves = !locks_held(r->guest, h->ino) && links_allow_handover(r->guest, h->ino);
+    const size_t opener_len = op_from_workstation(r) ? sizeof(h->opener) : 0;
     const struct guest_open_file file = {.handle = h->number,
                                          .ino = moves ? h->ino : 0,
                                          .dir = at.dir,
-                                         .flags = guest_flags_encode((uint32_t)h->flags),
-                                         .name_len = (uint32_t)strlen(at.name)};
+                                         .flags = guest_flags_encode((uint32_t)h->flags) |
+                                                  (opener_len ? GUEST_HAS_OPENER : 0),
+                                         .name_len = (uint32_t)(opener_len + strlen(at.name))};
     op_answer(r, &file, sizeof(file));
-    op_answer(r, at.name, file.name_len);
+    op_answer(r, &h->opener, opener_len);
+    op_answer(r, at.name, strlen(at.name));
 }
 
 int op_leave(struct op *r)
@@ -40,14 +43,17 @@ int op_leave(struct op *r)
     return op_destroy(r);
 }
 
-/* The owner may have created it read-only, or changed the mode since; a chmod would allow it anyway. */
+/* The owner may have created it read-only, or changed the mode since; a chmod would allow it anyway. On a workstation
+ * that also holds if the owner is another of its users. */
 static int may_reopen(const struct op *r, const struct volume_attr *a, int flags)
 {
     if (!S_ISREG(a->mode) && !S_ISDIR(a->mode))
         return -ENXIO;
     if ((flags & O_ACCMODE) != O_RDONLY && (r->rights->read_only || S_ISDIR(a->mode)))
         return -EROFS;
-    if (!r->rights->one_user || r->who.uid == a->uid)
+    if (!r->rights->one_user || r->who.uid == a->uid ||
+        (id_ranges_contain(&r->rights->uids, r->who.uid) &&
+         id_ranges_contain(&r->rights->uids, a->uid)))
         return 0;
     int rc = permissions_open(r->volume, a, &r->who, flags);
     return rc && S_ISREG(a->mode) ? permissions_open(r->volume, a, &r->who, flags | GUEST_O_EXEC)
@@ -71,7 +77,9 @@ static int reopen(struct op *r, const struct guest_open_file *was, const struct 
     return rc ? rc : handle_add(r, a.ino, flags, file, &number);
 }
 
-static bool take_file(struct dec *d, struct guest_open_file *ret, struct location *ret_at)
+/* *opener stays as it is if the file names none. */
+static bool take_file(struct dec *d, struct guest_open_file *ret, struct location *ret_at,
+                      struct guest_user *opener)
 {
     struct guest_open_file file;
     const uint8_t *p = dec_take(d, sizeof(file));
@@ -79,6 +87,13 @@ static bool take_file(struct dec *d, struct guest_open_file *ret, struct locatio
     if (!p)
         return false;
     memcpy(&file, p, sizeof(file));
+    if (file.flags & GUEST_HAS_OPENER) {
+        p = file.name_len >= sizeof(*opener) ? dec_take(d, sizeof(*opener)) : NULL;
+        if (!p)
+            return false;
+        memcpy(opener, p, sizeof(*opener));
+        file.name_len -= (uint32_t)sizeof(*opener);
+    }
     p = file.name_len <= FS_NAME_MAX ? dec_take(d, file.name_len) : NULL;
     if (!p || file.handle == 0)
         return false;
@@ -95,8 +110,10 @@ int op_reopen(struct op *r)
     struct location at;
 
     for (unsigned i = 0; d.n > 0; i++) {
-        if (i == HANDLES_MAX || !take_file(&d, &file, &at))
+        struct guest_user opener = {r->head.uid, r->head.gid};
+        if (i == HANDLES_MAX || !take_file(&d, &file, &at, &opener))
             return -EINVAL;
+        op_act_as(r, opener);
         if (!at.dir) /* an earlier request may have searched for it already */
             at = inode_location(r->guest, file.ino);
         if (reopen(r, &file, &at) == -EINTR) /* after any other error that file is lost */

@@ -169,6 +169,19 @@ bool op_is_cancelled(const struct op *r);
 /* With the lock held: waits briefly for op_ended. -EINTR: the request is cancelled. */
 NODISCARD int op_await_others(struct op *r);
 
+/* --- caller.c --- */
+
+static inline bool op_from_workstation(const struct op *r)
+{
+    return r->rights->uids.n > 0;
+}
+/* Sets r->who to what the certificate makes of a user whom the guest names. */
+void op_act_as(struct op *r, struct guest_user named);
+/* Checks `mask` on a directory for all who can use the certificate. -EACCES: none of them may. */
+NODISCARD int op_anybody_may(const struct op *r, const struct volume_attr *dir, int mask);
+/* After a request has failed with EACCES: logs it if the certificate lacks the caller's group. */
+void op_explain_refusal(const struct op *r);
+
 /* --- claims.c --- */
 
 /* Gives up the request's claim, and waits for this one. -EINTR: it has none. */
@@ -304,6 +317,7 @@ struct handle {
     unsigned refs;
     fs_ino ino;
     int flags;                /* of open(2) */
+    struct guest_user opener; /* r->who of handle_add; op_act_as gives that caller again */
     struct volume_file *file; /* NULL: a directory */
     uint64_t failed_sync;     /* guests.lock, all three: the last FSYNC that failed */
     int error;        /* of that, or of a later request that was interrupted; 0 after a success */

@@ -54,6 +54,8 @@ static uint32_t lease_name(struct op *r, const struct item *item, fs_ino ino, bo
         volume_getattr(r->volume, dir, &found) || !S_ISDIR(found.mode))
         return 0;
     is_leased = is_leased && grant(r, dir, &parent);
+    const bool is_private = is_leased && op_from_workstation(r) &&
+                            (parent.attr.has_acl || (parent.attr.mode & 0111) != 0111);
     if (op_may(r, dir, X_OK) || volume_lookup(r->volume, dir, item->name, &found) ||
         found.ino != ino)
         return 0;
@@ -62,7 +64,8 @@ static uint32_t lease_name(struct op *r, const struct item *item, fs_ino ino, bo
     inode_moved(r->guest, ino, &at);
     is_leased =
         is_leased && volume_name_until(r->volume, dir, item->name, ino, &hash) >= parent.until_ns;
-    return GUEST_NAME_FOUND | (is_leased ? GUEST_NAME_LEASED : 0);
+    return GUEST_NAME_FOUND | (is_leased ? GUEST_NAME_LEASED : 0) |
+           (is_private ? GUEST_NAME_PRIVATE : 0);
 }
 
 static struct guest_lease_out lease_directory(struct op *r, const struct item *item)

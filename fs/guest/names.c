@@ -15,6 +15,8 @@ int op_may(struct op *r, fs_ino ino, int mask)
     if (!r->rights->one_user)
         return 0;
     int rc = volume_getattr(r->volume, ino, &a);
+    if (rc == 0 && r->head.opcode == FUSE_LOOKUP && r->head.uid == GUEST_ANY_USER)
+        return op_anybody_may(r, &a, mask);
     return rc ? rc : volume_access(r->volume, &a, &r->who, mask);
 }
 

@@ -17,7 +17,8 @@ void observe_call(const struct op *r, int rc, size_t answer_bytes)
     /* The mount checks its node and its files with requests that have no caller. */
     if (r->head.pid == 0 && r->head.uid == 0 && (opcode == FUSE_GETATTR || opcode == FUSE_FLUSH))
         return;
-    const bool knows_user = r->rights->one_user || !writes_cached_pages(opcode, &r->in);
+    const bool has_one_user = r->rights->one_user && !op_from_workstation(r);
+    const bool knows_user = has_one_user || !writes_cached_pages(opcode, &r->in);
     const struct activity_row add = {
         .uid = knows_user ? r->who.uid : ACTIVITY_NO_UID,
         .pid = pid_of(r),

@@ -47,7 +47,7 @@ int permissions_setattr(struct volume *v, const struct volume_attr *a,
                         bool opened)
 {
     uint32_t gid = which & VOLUME_GID ? want->gid : a->gid;
-    bool joins = gid == a->gid || gid == who->gid;
+    bool joins = gid == a->gid || acl_caller_in_group(who, gid);
     bool chowns = capable_on_inode(who, CAP_CHOWN, a->uid, a->gid);
 
     if ((which & VOLUME_UID) && !chowns && !(who->uid == a->uid && want->uid == a->uid))

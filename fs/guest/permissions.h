@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * permissions.h - the permission checks that Linux makes before it calls a file system. They are
- * repeated here for a guest that acts as one user, because its kernel is not trusted.
+ * repeated here for a guest that acts as one user, or is a workstation, because its kernel is not trusted.
  *
  * Each returns 0 or the errno that Linux would, or that of reading an ACL from v (volume_access). The volume
  * checks the sticky bit of directories.

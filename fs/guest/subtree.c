@@ -53,10 +53,11 @@ int subtree_root(struct op *r, fs_ino *ret)
 
 /* --- directories -------------------------------------------------------------------------------- */
 
-/* INSIDE; OUTSIDE: the guest's user may not; or an errno. */
+/* INSIDE; OUTSIDE: no user of the guest may; or an errno. It does not matter who asks, since a working directory or a
+ * descriptor can be inherited from the user who has reached it. */
 static int check_permission(const struct op *r, bool seen, const struct volume_attr *dir, int mask)
 {
-    int rc = seen || !r->rights->one_user ? 0 : volume_access(r->volume, dir, &r->who, mask);
+    int rc = seen || !r->rights->one_user ? 0 : op_anybody_may(r, dir, mask);
 
     return rc == 0 ? INSIDE : rc == -EACCES || is_missing(rc) ? OUTSIDE : rc;
 }
