@@ -46,7 +46,7 @@ static int probe(struct server *s, unsigned ms, struct errmsg *msg)
     if (r == 0)
         r = relay_find(relay, ms, msg);
     relay_destroy(relay);
-    return r;
+    return r == -ERR_TOO_BIG ? 0 : r; /* the mount that restarts has a place already */
 }
 
 /* An empty request for a mount that no node knows does nothing. */
@@ -74,6 +74,8 @@ static int reach_directory(struct server *s, unsigned ms, struct errmsg *msg)
     /* A guest may not ask for a node's status, so it knows no more than that. */
     if (r == -ERR_UNREACHABLE && client_meets_old_stores(s->daemon.client))
         return errmsg_prefix(msg, r, FLOOR_NOTE "on the nodes, where `raftfsctl health` says why");
+    if (r == -ERR_TOO_BIG && s->takes_over) /* it has lost its place, and waits for another */
+        return -ERR_UNREACHABLE;
     return r == -ERR_NOT_FOUND && s->takes_over ? 0 : r; /* the directory may come back */
 }
 

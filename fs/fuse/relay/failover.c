@@ -5,11 +5,12 @@
 #include "cluster/base/thread.h"
 #include "cluster/base/progress.h"
 #include "fs/fuse/relay/failover_impl.h"
+#include "fs/guest/guest.h"
 
-#define SILENT_MS  2000 /* for the answer of a node that was silent before: it may be busy */
 #define SLOW_NS    UINT64_C(1000000000) /* an answer that takes so long is a reason to look */
 #define LOOK_NS    UINT64_C(5000000000) /* without one; the node hears that the mount is there */
 #define REFUSED_NS 1000000000u
+#define FULL_MS    500 /* checks must not crowd out those of the mounts that have a place */
 #define TELL_MS    500
 #define PARTING_MS 10000 /* the node writes what its open files have */
 /* Numbers of our own requests: the kernel's are lower. */
@@ -18,13 +19,11 @@
 struct relay_nodes *relay_nodes_create(struct client *client, struct saved *saved)
 {
     struct relay_nodes *n = g_new0(struct relay_nodes, 1);
-    uint32_t ids[NODES_MAX];
-    unsigned known = client_nodes(client, ids, NODES_MAX);
 
     n->client = client;
     n->watch_cancel.fd = -1;
     n->mount = (uint64_t)g_random_int() << 32 | g_random_int();
-    n->last = ids[n->mount % known]; /* guests spread over the nodes */
+    relay_search_init(n);
     n->record = saved_inherit_one(saved, SAVED_GUEST);
     if (n->record->node) {
         n->mount = n->record->mount;
@@ -115,12 +114,17 @@ static int exchange(struct relay_nodes *n, struct client_once *o, uint8_t *body,
             abandon(n, body + RELAY_HEAD, generation);
         if (r < 0 || *ret_status < 0)
             return r;
-        if (relay_error_of(answer) != GUEST_FENCED) {
+        const int error = relay_error_of(answer);
+        if (error != GUEST_FENCED && error != EUSERS) {
             *ret = reply;
             *ret_answer = answer;
             return 0;
         }
         buf_unref(reply);
+        if (error == EUSERS) {
+            *ret_status = -RELAY_FULL;
+            return 0;
+        }
         if (generation == current_generation(n)) { /* the node would refuse it forever */
             *ret_status = -ERR_IO;
             return 0;
@@ -169,6 +173,8 @@ int relay_say(struct relay_nodes *n, uint32_t node, struct relay_own *q, struct 
                             .timeout_ms = q->ms,
                             .cancel = q->cancel};
     int r = exchange(n, &o, body.p, &status, &reply, &answer, msg);
+    if (r == 0 && status == -RELAY_FULL)
+        r = errmsg_set(msg, status, "node n%u is full", node);
     if (r == 0 && status < 0)
         r = errmsg_set(msg, status, "node n%u: %s", node,
                        status == -ERR_NOT_FOUND
@@ -209,8 +215,8 @@ bool relay_nodes_interrupt(struct relay_nodes *n, uint32_t node, uint64_t unique
 
 /* Does it answer what needs the cluster? One that only lives may be cut off from the others.
  * One whose reads or writes fill the link is not silent, and no other would be quicker. */
-static int check(struct relay_nodes *n, uint32_t node, unsigned ms, struct client_cancel *cancel,
-                 int *ret_error, struct errmsg *msg)
+int relay_check(struct relay_nodes *n, uint32_t node, unsigned ms, struct client_cancel *cancel,
+                int *ret_error, struct errmsg *msg)
 {
     const struct fuse_getattr_in in = {.getattr_flags = GUEST_WANTS_STATES};
     struct relay_own q = {.opcode = FUSE_GETATTR,
@@ -228,71 +234,6 @@ static int check(struct relay_nodes *n, uint32_t node, unsigned ms, struct clien
 }
 
 /* --- looking for one --- */
-
-/* What waiting does not cure, if all nodes say so. */
-static bool is_lasting(int err)
-{
-    return err == -ERR_TLS || err == -ERR_DENIED || err == -ERR_WRONG_CLUSTER ||
-           err == -ERR_FORMAT || err == -ERR_REMOVED;
-}
-
-/* The node that has the mount's open files, and where a search begins. */
-static uint32_t last_node(struct relay_nodes *n, bool *ret_has_files)
-{
-    pthread_mutex_lock(&n->lock);
-    uint32_t last = n->last;
-    *ret_has_files = n->served && !n->open_files;
-    pthread_mutex_unlock(&n->lock);
-    return last;
-}
-
-int relay_search(struct relay_nodes *n, uint32_t except, struct client_cancel *cancel,
-                 struct relay_choice *ret, struct errmsg *msg)
-{
-    uint32_t ids[NODES_MAX];
-    unsigned known = client_nodes(n->client, ids, NODES_MAX), first = 0;
-    g_autoptr(GString) why = g_string_new(NULL);
-    struct relay_choice best = {.rank = RANK_STOPS};
-    bool has_files;
-    const uint32_t last = last_node(n, &has_files);
-    int common = 0;
-
-    for (unsigned i = 0; i < known; i++)
-        first = ids[i] == last ? i : first;
-    for (unsigned i = 0; i < known && best.rank != RANK_STAYS; i++) {
-        struct relay_choice one = {.node = ids[(first + i) % known]};
-        struct errmsg failure = {0};
-        if (one.node == except)
-            continue;
-        int r = check(n, one.node, CHECK_MS, cancel, &one.error, &failure);
-        if (r == -ERR_CANCELED)
-            return r;
-        /* After a broken connection it goes back to its files, and leaves with them if it has to. */
-        if (r == 0 && !(one.node == last && has_files))
-            one.rank = relay_rank_of(n, one.node, cancel);
-        if (r == 0 && one.rank == RANK_STOPS)
-            r = errmsg_set(&failure, -ERR_STOPPED, "node n%u is stopping", one.node);
-        if (r == 0 && one.rank < best.rank)
-            best = one;
-        if (r == 0)
-            continue;
-        g_string_append_printf(why, "%s%s", why->len ? "; " : "", failure.text);
-        common = common == 0 || common == r ? r : -ERR_UNREACHABLE;
-    }
-    if (!best.node)
-        return errmsg_set(msg, is_lasting(common) ? common : -ERR_UNREACHABLE, "%.500s", why->str);
-    /* A quorum that was missing may have come back in between. Leaving would lose the open files. */
-    if (has_files && best.node != last && except != last) {
-        struct relay_choice again = {.node = last, .rank = RANK_STAYS};
-        int r = check(n, last, SILENT_MS, cancel, &again.error, NULL);
-        if (r == -ERR_CANCELED)
-            return r;
-        if (r == 0)
-            best = again;
-    }
-    *ret = best;
-    return 0;
-}
 
 /* moved: with the open files. The lock is held. */
 static void found(struct relay_nodes *n, uint32_t node, bool moved)
@@ -334,22 +275,27 @@ int relay_search_for_all(struct relay_nodes *n, struct client_cancel *cancel, in
                          struct errmsg *msg)
 {
     const bool has_open_files = n->open_files != NULL;
+    const bool has_served = n->served;
     struct relay_choice choice = {0};
+    struct errmsg why;
 
+    msg = msg ? msg : &why;
     n->searching = true;
     pthread_mutex_unlock(&n->lock);
     int r = relay_search(n, 0, cancel, &choice, msg);
     if (r == 0 && has_open_files)
         r = relay_reopen(n, choice.node, cancel, msg);
-    if (r == -ERR_UNREACHABLE)
-        relay_pause(cancel, PAUSE_MS);
+    if (choice.met_full_node && has_served)
+        log_limited(LOG_WARN, "no room", "no node has room: operations wait why=\"%s\"", msg->text);
+    if (r == -ERR_UNREACHABLE || r == -RELAY_FULL)
+        relay_pause(cancel, choice.met_full_node ? FULL_MS : PAUSE_MS);
     pthread_mutex_lock(&n->lock);
     n->searching = false;
     if (r == 0) {
         found(n, choice.node, has_open_files);
         *ret_error = choice.error;
     }
-    n->refused = is_lasting(r) ? r : 0;
+    n->refused = relay_is_lasting(r) ? r : 0;
     n->refused_ns = clock_mono_ns();
     pthread_cond_broadcast(&n->changed);
     return r;
@@ -377,7 +323,7 @@ int relay_nodes_find(struct relay_nodes *n, unsigned ms, int *ret_error, struct 
         r = relay_search_for_all(n, NULL, ret_error, msg);
         pthread_mutex_unlock(&n->lock);
     } while (r == -ERR_UNREACHABLE && clock_mono_ns() < until_ns);
-    return r;
+    return r == -RELAY_FULL ? -ERR_TOO_BIG : r;
 }
 
 int relay_need_node(struct relay_nodes *n, struct client_cancel *cancel, uint32_t *ret)
@@ -414,13 +360,13 @@ static void leave(struct relay_nodes *n, uint32_t node)
  * waits for its answers is told. */
 static int leave_silent(struct relay_nodes *n, uint32_t node, struct errmsg *msg)
 {
-    int error, r = check(n, node, SILENT_MS, NULL, &error, msg);
+    int error, r = relay_check(n, node, SILENT_MS, NULL, &error, msg);
     struct relay_choice other = {0};
 
     if (r == 0 || relay_search(n, node, NULL, &other, NULL) < 0)
         return r;
     /* A quorum that was missing may have come back in between. Leaving would lose the open files. */
-    if (check(n, node, SILENT_MS, NULL, &error, NULL) == 0)
+    if (relay_check(n, node, SILENT_MS, NULL, &error, NULL) == 0)
         return 0;
     pthread_mutex_lock(&n->lock);
     if (n->node == node || (!n->node && !n->searching && !n->open_files))
@@ -467,7 +413,7 @@ int relay_nodes_probe(struct relay_nodes *n, unsigned ms, struct errmsg *msg)
         return errmsg_set(msg, -ERR_UNREACHABLE, "no node answers");
     if (!due)
         return 0;
-    r = was_silent ? leave_silent(n, node, msg) : check(n, node, ms, NULL, &error, msg);
+    r = was_silent ? leave_silent(n, node, msg) : relay_check(n, node, ms, NULL, &error, msg);
     if (r < 0 && r != -ERR_TIMEOUT)
         leave(n, node);
     pthread_mutex_lock(&n->lock);
@@ -535,9 +481,14 @@ int relay_ask_node(struct relay_nodes *n, struct relay_ask *a, uint32_t node, st
         *ret = reply;
         *ret_answer = answer;
     }
+    if (relay_error_of(answer) == ENFILE)
+        log_limited(LOG_WARN, "open files",
+                    "too many open files node=n%u: more get ENFILE; a guest may have %d, those of "
+                    "one certificate %d, and all of a node %d",
+                    node, HANDLES_MAX, HANDLES_OF_KEY, HANDLES_ALL);
     if (r == 0 && status == -ERR_BUSY)
         relay_pause(a->cancel, PAUSE_MS);
-    if (r == 0 && !err_retryable(status))
+    if (r == 0 && !err_retryable(status) && status != -RELAY_FULL)
         return status;
     if (r == -ERR_CANCELED && !lost)
         return r;

@@ -4,12 +4,16 @@
 #pragma once
 
 #include <pthread.h>
+#include "cluster/base/limits.h"
 #include "fs/fuse/relay/failover.h"
 #include "fs/guest/protocol.h"
 #include "fs/saved/records.h"
 
-#define CHECK_MS 2500 /* for the answer of a node, which may have to open its volume first */
-#define PAUSE_MS 100
+#define CHECK_MS  2500 /* for the answer of a node, which may have to open its volume first */
+#define SILENT_MS 2000 /* for the answer of a node that was silent before: it may be busy */
+#define PAUSE_MS  100
+/* Like a code of err.h: the node has answered EUSERS. It has no place for the mount, and has executed nothing. */
+#define RELAY_FULL 1000
 
 /* binding.c's. Times are ticks of `clock`. */
 struct relay_binding {
@@ -30,6 +34,8 @@ struct relay_nodes {
     uint64_t mount;            /* atomic */
     uint64_t asked;            /* atomic: requests of our own */
     _Atomic uint64_t arrivals; /* how often a node was chosen */
+    uint32_t named[NODES_MAX]; /* by the configuration, in the order of this mount's searches */
+    unsigned n_named;
 
     pthread_mutex_t lock; /* guards what follows */
     pthread_cond_t changed;
@@ -75,7 +81,8 @@ enum relay_rank { RANK_STAYS, RANK_DRAINED, RANK_STOPS };
 struct relay_choice {
     uint32_t node;
     enum relay_rank rank;
-    int error; /* the errno that it has for the guest's directory, or 0 */
+    int error;          /* the errno that it has for the guest's directory, or 0 */
+    bool met_full_node; /* in a search that has failed */
 };
 
 /* --- failover.c --- */
@@ -83,9 +90,9 @@ struct relay_choice {
 /* 0: the node has answered, perhaps with an error. */
 NODISCARD int relay_say(struct relay_nodes *n, uint32_t node, struct relay_own *q,
                         struct errmsg *msg);
-/* The best node but `except` that works. */
-NODISCARD int relay_search(struct relay_nodes *n, uint32_t except, struct client_cancel *cancel,
-                           struct relay_choice *ret, struct errmsg *msg);
+/* Whether the node works and has a place for the mount. *ret_error: as in relay_choice. */
+NODISCARD int relay_check(struct relay_nodes *n, uint32_t node, unsigned ms,
+                          struct client_cancel *cancel, int *ret_error, struct errmsg *msg);
 /* One round, by one thread for all. The lock is held, but not meanwhile. */
 int relay_search_for_all(struct relay_nodes *n, struct client_cancel *cancel, int *ret_error,
                          struct errmsg *msg);
@@ -112,6 +119,15 @@ static inline bool relay_is_cancelled(const struct client_cancel *cancel)
 {
     return __atomic_load_n(&cancel->fired, __ATOMIC_ACQUIRE);
 }
+
+/* --- search.c --- */
+
+void relay_search_init(struct relay_nodes *n);
+/* The best node but `except` that works. -ERR_UNREACHABLE; -RELAY_FULL or a lasting error, if all nodes say so. */
+NODISCARD int relay_search(struct relay_nodes *n, uint32_t except, struct client_cancel *cancel,
+                           struct relay_choice *ret, struct errmsg *msg);
+/* What waiting does not cure, if all nodes say so. */
+bool relay_is_lasting(int err);
 
 /* --- binding.c --- */
 

@@ -29,8 +29,8 @@ struct slots;
  * request. Sends nothing yet. */
 NODISCARD int relay_create(struct client *client, struct saved *saved, bool debug,
                            struct relay **ret);
-/* Until a node serves the guest's directory. -ERR_UNREACHABLE: none did in this time; other errors
- * are permanent. msg says why. */
+/* Until a node serves the guest's directory. -ERR_UNREACHABLE: none did in this time; -ERR_TOO_BIG: all
+ * are full; other errors are permanent. msg says why. */
 NODISCARD int relay_find(struct relay *r, unsigned ms, struct errmsg *msg);
 /* For outage_log.h. */
 #define RELAY_PROBE_MS 1000

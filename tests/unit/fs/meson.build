@@ -98,6 +98,7 @@ foreach name : ['guest', 'guest_damaged', 'guest_fence', 'guest_handover', 'gues
 endforeach
 test('fs-guest_reconnect', executable('test_fs_guest_reconnect', 'guest/guest_reconnect.c',
   '../../../fs/fuse/relay/binding.c', '../../../fs/fuse/relay/failover.c', '../../../fs/fuse/relay/handover.c',
+  '../../../fs/fuse/relay/search.c',
   dependencies: guest_fixture_dep), suite: ['unit', 'threads'], timeout: 120)
 failover_fixture = static_library('failover_fixture', 'guest/failover_t.c',
   '../../../fs/fuse/relay/unsynced.c', '../../../fs/fuse/relay/binding.c', '../../../fs/fuse/relay/failover.c',
@@ -105,7 +106,7 @@ failover_fixture = static_library('failover_fixture', 'guest/failover_t.c',
   '../../../fs/fuse/relay/renames.c', '../../../fs/fuse/relay/reopen.c', '../../../fs/fuse/base/caller.c',
   '../../../fs/fuse/relay/cache.c', '../../../fs/fuse/relay/directories.c', '../../../fs/fuse/relay/pages.c',
   '../../../fs/fuse/relay/readahead.c', '../../../fs/fuse/relay/lost_locks.c', '../../../fs/fuse/base/lock_fence.c',
-  '../../../fs/fuse/base/process_view.c', '../../../fs/fuse/base/caller_privilege.c',
+  '../../../fs/fuse/base/process_view.c', '../../../fs/fuse/base/caller_privilege.c', '../../../fs/fuse/relay/search.c',
   c_args: '-Dclient_nodes=network_nodes', # the fake client knows only one
   dependencies: guest_fixture_dep)
 foreach name : ['both_mounts', 'guest_failover', 'guest_full', 'guest_losses', 'guest_marks', 'guest_reopen']

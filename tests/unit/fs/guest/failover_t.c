@@ -133,6 +133,7 @@ static void start_process(int fd)
     saved_fd = fd;
     T_OK(saved_open(fd, &records, NULL));
     nodes = relay_nodes_create(NULL, records);
+    client_nodes(NULL, nodes->named, NODES); /* it searches in this order */
     relay_cache = relay_cache_create(nodes);
     relay_cache_keep_data(relay_cache, GUEST_IO_MAX);
     unsynced = relay_unsynced_create(nodes, relay_cache, records);

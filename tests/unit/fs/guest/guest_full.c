@@ -2,10 +2,7 @@
 /* A mount meets the limits of a node: on mounts, and on open files. */
 #include "tests/unit/fs/guest/failover_t.h"
 
-#include <sys/mman.h>
-#include <unistd.h>
 #include "cluster/base/clock.h"
-#include "cluster/base/log.h"
 
 #define OTHERS 100 /* the first number of the other mounts */
 
@@ -78,6 +75,105 @@ TEST_WITH(a_full_node_keeps_the_places_of_mounts_that_use_it, set_up, tear_down)
     fill(1);
     let_half_a_minute_pass(1);
     assert_int_equal(add_mounts(1, program.key, FUSE_GETATTR), 0);
+}
+
+/* --- the search --- */
+
+TEST_WITH(a_failover_passes_over_a_full_node, set_up, tear_down)
+{
+    fill(2);
+    servers[1].state = STOPPED;
+    T_COUNT(k_lookup(&program, TOP, "f"));
+    assert_int_equal(relay_nodes_current(nodes), 3);
+}
+
+static void lose_place(void)
+{
+    guests_tick(servers[1].guests, UINT64_MAX);
+    fill(1);
+}
+
+TEST_WITH(a_change_that_a_full_node_refuses_is_made_by_another, set_up, tear_down)
+{
+    lose_place();
+    T_COUNT(k_mkdir(&program, TOP, "d", 0755));
+    assert_int_equal(relay_nodes_current(nodes), 2);
+}
+
+static unsigned requests_until_room;
+
+static void make_room_later(void)
+{
+    if (requests_until_room-- > 0)
+        before_request = make_room_later;
+    else
+        guests_tick(servers[3].guests, UINT64_MAX);
+}
+
+TEST_WITH(a_mount_waits_while_all_nodes_are_full, set_up, tear_down)
+{
+    lose_place();
+    fill(2);
+    fill(3);
+    requests_until_room = 1 + NODES;
+    before_request = make_room_later;
+    T_COUNT(k_lookup(&program, TOP, "f"));
+    assert_int_equal(relay_nodes_current(nodes), 3);
+}
+
+TEST_WITH(a_new_mount_names_the_limit_if_all_nodes_are_full, set_up, tear_down)
+{
+    struct relay_nodes *late = relay_nodes_create(NULL, NULL);
+    struct errmsg msg = {0};
+    int error;
+
+    for (uint32_t node = 1; node <= NODES; node++)
+        fill(node);
+    assert_int_equal(relay_nodes_find(late, 0, &error, &msg), -ERR_TOO_BIG);
+    assert_non_null(strstr(msg.text, "at most 32 guests of one certificate"));
+    relay_nodes_destroy(late);
+}
+
+/* Counts where new mounts go instead of node 1. only_named: the one node of their configuration; or 0. */
+static void count_choices(uint32_t only_named, unsigned ret[NODES + 1])
+{
+    for (unsigned i = 0; i < 64; i++) {
+        struct relay_nodes *n = relay_nodes_create(NULL, NULL);
+        struct relay_choice choice = {0};
+        if (only_named) {
+            n->named[0] = only_named;
+            n->n_named = 1;
+        }
+        n->last = 1;
+        T_OK(relay_search(n, 1, NULL, &choice, NULL));
+        ret[choice.node]++;
+        n->node = choice.node; /* so that it gives the place back */
+        relay_nodes_destroy(n);
+    }
+}
+
+TEST_WITH(the_guests_of_a_node_spread_over_the_others, set_up, tear_down)
+{
+    unsigned guests[NODES + 1] = {0};
+
+    count_choices(0, guests);
+    assert_true(guests[2] > 0 && guests[3] > 0);
+}
+
+TEST_WITH(they_also_spread_over_nodes_that_they_have_learned, set_up, tear_down)
+{
+    unsigned guests[NODES + 1] = {0};
+
+    count_choices(1, guests);
+    assert_true(guests[2] > 0 && guests[3] > 0);
+}
+
+TEST_WITH(a_node_of_the_configuration_comes_before_a_learned_one, set_up, tear_down)
+{
+    unsigned guests[NODES + 1] = {0};
+
+    count_choices(3, guests);
+    assert_int_equal(guests[2], 0);
 }
 
 /* --- open files --- */
