@@ -9,6 +9,7 @@
 #include "cluster/activity/collector.h"
 #include "cluster/base/clock.h"
 #include "cluster/base/log.h"
+#include "cluster/base/text/id_list.h"
 #include "cluster/node/read_only_mounts.h"
 #include "cluster/raftfsd/guest_impl.h"
 
@@ -59,7 +60,11 @@ static struct mount *find_mount(const struct guest_service *s, uint64_t key, uin
 static char *describe(const struct net_peer *from)
 {
     const struct guest_rights *r = &from->guest;
-    g_autofree char *user = r->one_user ? g_strdup_printf(" uid=%u gid=%u", r->uid, r->gid) : NULL;
+    const struct id_list uids = id_list_of(&r->uids), gids = id_list_of(&r->gids);
+    g_autofree char *user = r->uids.n > 0
+                                ? g_strdup_printf(" uids=%s gids=%s", uids.text, gids.text)
+                            : r->one_user ? g_strdup_printf(" uid=%u gid=%u", r->uid, r->gid)
+                                          : NULL;
     return g_strdup_printf("from=\"%s\" directory=\"%s\"%s%s%s", from->text, r->directory,
                            user ? user : "", r->read_only ? " read-only" : "",
                            r->privileged ? " privileged" : "");
