@@ -109,7 +109,7 @@ failover_fixture = static_library('failover_fixture', 'guest/failover_t.c',
   '../../../fs/fuse/base/process_view.c', '../../../fs/fuse/base/caller_privilege.c', '../../../fs/fuse/relay/search.c',
   c_args: '-Dclient_nodes=network_nodes', # the fake client knows only one
   dependencies: guest_fixture_dep)
-foreach name : ['both_mounts', 'guest_failover', 'guest_full', 'guest_losses', 'guest_marks', 'guest_reopen']
+foreach name : ['both_mounts', 'guest_failover', 'guest_full', 'guest_losses', 'guest_marks', 'guest_moves', 'guest_reopen']
   test('fs-' + name, executable('test_fs_' + name, 'guest/' + name + '.c', link_with: failover_fixture,
     dependencies: guest_fixture_dep), suite: ['unit', 'threads'], timeout: 120)
 endforeach

@@ -13,6 +13,7 @@ uint64_t f, fh;
 bool delays, holds_reply, sends_no_states;
 void (*before_request)(void);
 void (*before_reply)(void);
+int (*intercept)(uint32_t node, uint32_t opcode);
 struct relay_cache *relay_cache;
 struct relay_unsynced *unsynced;
 uint64_t messages, received;
@@ -77,6 +78,16 @@ int client_ask_once(struct client *c UNUSED, struct client_once *o, unsigned *re
     o->sent = servers[o->node].state == UP;
     if (!o->sent)
         return -ERR_UNREACHABLE;
+    const uint32_t opcode =
+        get_le32(o->body.p + RELAY_HEAD + offsetof(struct fuse_in_header, opcode));
+    const int status = intercept ? intercept(o->node, opcode) : 0;
+    if (status < 0) {
+        struct enc e CLEANUP(enc_finish) = {0};
+        enc_files_reply(&e, &(struct msg_files_reply){.status = (uint16_t)-status});
+        *ret_type = MSG_files_reply;
+        *ret = buf_copy(enc_view(&e));
+        return 0;
+    }
     if (delays) {
         delays = false;
         enc_raw(&delayed, o->body.p, o->body.n);
@@ -165,6 +176,7 @@ int set_up(void **state UNUSED)
 {
     mounts_flush_after_ns = UINT64_C(3600000000000);
     sends_no_states = false;
+    intercept = NULL;
     observer = node_begin();
     for (unsigned i = 1; i <= NODES; i++) {
         servers[i].m = mount_on(observer.cluster);

@@ -30,7 +30,9 @@ extern bool delays;                  /* the next message fails, and stays in the
 extern bool holds_reply;             /* the next message is executed, but its sender gives up */
 extern void (*before_request)(void); /* runs once, while a request is on its way */
 extern void (*before_reply)(void);   /* runs once, while a reply is on its way */
-extern bool sends_no_states;         /* as in a generation that has not asked for them */
+/* Sees each message first. A negative code: the node answers with that status instead. */
+extern int (*intercept)(uint32_t node, uint32_t opcode);
+extern bool sends_no_states; /* as in a generation that has not asked for them */
 
 void deliver_delayed(void); /* node 1 gets the message that has stayed in its socket */
 void resume(void);          /* node 1 executes and flushes all that it has */
