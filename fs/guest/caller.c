@@ -44,7 +44,8 @@ static bool permits_anybody(const struct op *r, const struct acl *acl,
     for (unsigned i = 0; !may && i < acl->n; i++)
         may = acl->entries[i].tag == ACL_USER && permits(r, acl, dir, acl->entries[i].id, mask);
     for (unsigned i = 0; i < uids->n; i++)
-        for (uint32_t k = 0; !may && k <= MIN(uids->at[i].last - uids->at[i].first, acl->n + 2); k++)
+        for (uint32_t k = 0; !may && k <= MIN(uids->at[i].last - uids->at[i].first, acl->n + 2);
+             k++)
             may = permits(r, acl, dir, uids->at[i].first + k, mask);
     return may;
 }

@@ -250,6 +250,7 @@ struct guest_parking {
     uint32_t padding;
 };
 struct guest_resumed {
+    uint64_t left_opening; /* of the file on the old node */
     uint64_t handle;
     struct guest_file_state state;
 };

@@ -122,22 +122,15 @@ static void note_other(struct relay_binding *b, const uint8_t *request, uint64_t
     save(b);
 }
 
-void relay_binding_left(struct relay_nodes *n, uint32_t node, struct bytes files)
+void relay_binding_stored(struct relay_nodes *n, uint32_t node, uint64_t handle)
 {
     struct relay_binding *b = &n->binding;
-    struct dec d = dec_of(files);
-    struct guest_open_file file;
-    const uint8_t *p;
 
     if (node != b->record->node)
         return;
-    while ((p = dec_take(&d, sizeof(file)))) {
-        memcpy(&file, p, sizeof(file));
-        g_hash_table_remove(b->unflushed, &file.handle);
-        if (n->stored)
-            n->stored(n->stored_ctx, file.handle);
-        (void)dec_take(&d, file.name_len);
-    }
+    g_hash_table_remove(b->unflushed, &handle);
+    if (n->stored)
+        n->stored(n->stored_ctx, handle);
     save(b);
 }
 

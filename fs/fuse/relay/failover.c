@@ -238,11 +238,13 @@ int relay_check(struct relay_nodes *n, uint32_t node, unsigned ms, struct client
 /* moved: with the open files. The lock is held. */
 static void found(struct relay_nodes *n, uint32_t node, bool moved)
 {
-    if (moved)
-        log_event(LOG_INFO,
-                  "served by=n%u instead=n%u: open files go on, except those with locks or "
-                  "without a name",
-                  node, n->last);
+    if (moved && n->left_behind)
+        log_event(LOG_WARN,
+                  "served by=n%u instead=n%u: open files go on, except %u with locks or without "
+                  "a name",
+                  node, n->last, n->left_behind);
+    else if (moved)
+        log_event(LOG_INFO, "served by=n%u instead=n%u: open files go on", node, n->last);
     else if (n->served && (n->last != node || n->open_files))
         log_event(LOG_WARN,
                   "served by=n%u instead=n%u: files that were open give EIO, except to readers "

@@ -28,6 +28,8 @@ struct relay_binding {
 
 /* A node that the mount leaves has stored all writes through this handle. relay_nodes.lock is held. */
 typedef void relay_stored_fn(void *ctx, uint64_t handle);
+/* The next node has taken over this handle with its locks. No request has been sent to it yet. */
+typedef void relay_resumed_fn(void *ctx, const struct guest_resumed *resumed);
 
 struct relay_nodes {
     struct client *client;
@@ -58,8 +60,11 @@ struct relay_nodes {
     struct client_cancel watch_cancel; /* fired, with the lock, when there is another node */
     relay_evict_fn *evict;
     void *evict_ctx;
-    relay_stored_fn *stored; /* or NULL */
-    void *stored_ctx;
+    struct guest_parking parking; /* that goes with open_files; ticket 0: none does */
+    unsigned left_behind;         /* those of open_files that have not moved */
+    relay_stored_fn *stored;      /* or NULL, as is the next */
+    relay_resumed_fn *resumed;
+    void *stored_ctx; /* of both */
 };
 
 /* A request of our own, and its answer. */
@@ -140,12 +145,14 @@ NODISCARD int relay_binding_ask(struct relay_nodes *n, struct relay_ask *a, uint
                                 struct buf **ret, struct bytes *ret_answer);
 /* Asks a node that works to settle changes with an unknown outcome, so that they delay no failover. */
 void relay_binding_resolve(struct relay_nodes *n, uint32_t node, struct client_cancel *cancel);
-/* With the lock held: this node has answered GUEST_LEAVE with these files. */
-void relay_binding_left(struct relay_nodes *n, uint32_t node, struct bytes files);
+/* With the lock held: the mount has left this node, which has listed that handle. */
+void relay_binding_stored(struct relay_nodes *n, uint32_t node, uint64_t handle);
 
 /* --- handover.c --- */
 
 enum relay_rank relay_rank_of(struct relay_nodes *n, uint32_t node, struct client_cancel *cancel);
+/* Moves to another node, if there is one. force: even if that loses locks. False: the mount is still at this node. */
+bool relay_try_to_leave(struct relay_nodes *n, uint32_t node, bool force);
 /* Gives n->open_files to this node, by the thread that searches. -ERR_UNREACHABLE: try again. */
 NODISCARD int relay_reopen(struct relay_nodes *n, uint32_t node, struct client_cancel *cancel,
                            struct errmsg *msg);

@@ -3,9 +3,10 @@
  * handover.c - a guest's mount follows the cluster: it learns addresses, and leaves a node that is drained
  * or shutting down.
  *
- * To leave, it holds back new requests and waits for those in flight. The node then flushes the open files and
- * lists them (GUEST_LEAVE). The next node opens them under the same handles (GUEST_REOPEN) before it gets any
- * other request. If a step fails, the files are unknown there and return EIO.
+ * To leave, it holds back new requests and waits for those in flight. The node then flushes the open files, lists
+ * them, and parks those that are locked or unlinked (GUEST_PARK). The next node opens the listed ones under the same
+ * handles, and takes over the parked ones (GUEST_RESUME), before it gets any other request. A cluster that cannot park
+ * moves only the former (GUEST_LEAVE, GUEST_REOPEN). If a step fails, the files are unknown there and return EIO.
  */
 #include "cluster/base/thread.h"
 #include "fs/fuse/relay/failover_impl.h"
@@ -13,16 +14,16 @@
 #define WATCH_MS    30000 /* a node answers within two seconds, unless it waits for the cluster */
 #define ROUND_MS    200   /* from one watch to the next, at least */
 #define RETRY_MS    1000
-#define QUIET_NS    UINT64_C(3000000000) /* for the requests that are under way */
+#define QUIET_MS    8000 /* for the requests that are under way, which may fill a slow link */
 #define LOCKS_NS    UINT64_C(2000000000) /* a drain waits so long for a moment without locks */
 #define LOOK_MS     20
 #define TRANSFER_MS 30000
-#define SINGLY_MAX  8 /* interrupts in one round, which cost a round trip each */
+#define SEARCH_MS   2000 /* after a round in vain, before the parked files are given up */
 
 /* Its advice, or an error. */
 static int watch(struct relay_nodes *n, uint32_t node, bool wait, struct client_cancel *cancel)
 {
-    const struct guest_watch_in in = {.wait = wait};
+    const struct guest_watch_in in = {.wait = wait, .parks = 1};
     const char *name = client_name(n->client);
     struct enc e CLEANUP(enc_finish) = {0};
     struct guest_watch_out out;
@@ -65,21 +66,58 @@ enum relay_rank relay_rank_of(struct relay_nodes *n, uint32_t node, struct clien
     }
 }
 
+/* relay_say. A node accepts only a few of these requests from one certificate at once, and all its mounts move
+ * together. */
+static int say_in_turn(struct relay_nodes *n, uint32_t node, struct relay_own *q,
+                       struct errmsg *msg)
+{
+    const uint64_t until_ns = clock_deadline(q->ms);
+    int r;
+
+    while ((r = relay_say(n, node, q, msg)) == -ERR_BUSY && clock_mono_ns() < until_ns)
+        relay_pause(q->cancel, LOOK_MS);
+    return r;
+}
+
+/* --- arriving --- */
+
+static void adopt_resumed(struct relay_nodes *n, struct bytes reply)
+{
+    struct dec d = dec_of(reply);
+    struct guest_resumed resumed;
+
+    for (const uint8_t *p; (p = dec_take(&d, sizeof(resumed)));) {
+        memcpy(&resumed, p, sizeof(resumed));
+        n->left_behind -= n->left_behind > 0;
+        if (n->resumed)
+            n->resumed(n->stored_ctx, &resumed);
+    }
+}
+
 int relay_reopen(struct relay_nodes *n, uint32_t node, struct client_cancel *cancel,
                  struct errmsg *msg)
 {
-    gsize size;
-    const void *files = g_bytes_get_data(n->open_files, &size);
-    struct relay_own q = {.opcode = GUEST_REOPEN,
-                          .in = bytes_of(files, size),
+    const bool resumes = n->parking.ticket != 0;
+    struct enc in CLEANUP(enc_finish) = {0};
+
+    if (resumes)
+        enc_raw(&in, &n->parking, sizeof(n->parking));
+    enc_raw(&in, g_bytes_get_data(n->open_files, NULL), g_bytes_get_size(n->open_files));
+    struct relay_own q = {.opcode = resumes ? GUEST_RESUME : GUEST_REOPEN,
+                          .in = enc_view(&in),
                           .ms = TRANSFER_MS,
                           .large = true,
                           .cancel = cancel};
-    int r = relay_say(n, node, &q, msg);
+    const int r = say_in_turn(n, node, &q, msg);
+    struct enc out CLEANUP(enc_finish) = q.out;
 
-    enc_finish(&q.out);
-    if (r == 0 && q.error == 0)
+    if (r == 0 && q.error == 0) {
+        adopt_resumed(n, enc_view(&out));
+        n->parking.ticket = 0;
         return 0;
+    }
+    if (resumes) /* else it might keep the locks for a minute */
+        (void)relay_nodes_tell(n, node, FUSE_DESTROY, BYTES_NONE);
     /* The node may have opened them. Should the mount come back to it after losing another node, they must not work
      * again, as if no data or lock had been lost there. */
     __atomic_add_fetch(&n->mount, 1, __ATOMIC_RELAXED);
@@ -88,14 +126,40 @@ int relay_reopen(struct relay_nodes *n, uint32_t node, struct client_cancel *can
                           strerror(q.error));
 }
 
+/* This thread searches for as long as files are parked, since a program's signal would cancel GUEST_RESUME. Then it
+ * drops them, because a stopping node waits for that. The lock is held, but not meanwhile. */
+static void find_next(struct relay_nodes *n, uint32_t left)
+{
+    uint32_t ids[NODES_MAX];
+    const bool has_others = client_nodes(n->client, ids, NODES_MAX) > 1;
+    uint64_t until_ns = 0;
+    int error;
+
+    while (relay_search_for_all(n, &n->watch_cancel, &error, NULL) < 0 && n->parking.ticket &&
+           has_others && !n->refused && !n->ending) {
+        until_ns = until_ns ?: clock_deadline(SEARCH_MS);
+        if (clock_mono_ns() >= until_ns)
+            break;
+    }
+    const struct guest_parking parking = n->parking;
+    struct relay_own q = {
+        .opcode = GUEST_UNPARK, .in = bytes_of(&parking, sizeof(parking)), .ms = CHECK_MS};
+    if (!parking.ticket)
+        return;
+    n->parking.ticket = 0;
+    pthread_mutex_unlock(&n->lock);
+    (void)say_in_turn(n, left, &q, NULL);
+    enc_finish(&q.out);
+    pthread_mutex_lock(&n->lock);
+}
+
 /* --- leaving --- */
 
 /* Whether no request is at the node. Those that wait for a lock are interrupted, again and again, since an interrupt
  * may overtake its request. The lock is held, but not meanwhile. */
 static bool is_quiet(struct relay_nodes *n, uint32_t node)
 {
-    g_autoptr(GArray) waiting = g_array_new(FALSE, FALSE, sizeof(uint64_t));
-    bool quiet = true;
+    bool quiet = true, has_waiters = false;
 
     for (GList *l = n->under_way.head; l; l = l->next) {
         struct relay_ask *a = l->data;
@@ -103,21 +167,19 @@ static bool is_quiet(struct relay_nodes *n, uint32_t node)
             continue;
         quiet = false;
         a->moved = a->waits;
-        if (a->waits)
-            g_array_append_val(waiting, a->unique);
+        has_waiters |= a->waits;
     }
-    pthread_mutex_unlock(&n->lock);
-    if (waiting->len > SINGLY_MAX)
+    if (has_waiters) {
+        pthread_mutex_unlock(&n->lock);
         relay_nodes_interrupt(n, node, GUEST_ALL_WAITERS);
-    for (guint i = 0; i < MIN(waiting->len, SINGLY_MAX); i++)
-        relay_nodes_interrupt(n, node, g_array_index(waiting, uint64_t, i));
-    pthread_mutex_lock(&n->lock);
+        pthread_mutex_lock(&n->lock);
+    }
     return quiet;
 }
 
 static bool await_quiet(struct relay_nodes *n, uint32_t node)
 {
-    uint64_t until_ns = clock_mono_ns() + QUIET_NS;
+    uint64_t until_ns = clock_deadline(QUIET_MS);
 
     while (!is_quiet(n, node)) {
         if (n->ending || clock_mono_ns() >= until_ns)
@@ -127,19 +189,52 @@ static bool await_quiet(struct relay_nodes *n, uint32_t node)
     return true;
 }
 
-/* False: the mount is still at this node. */
-static bool try_to_leave(struct relay_nodes *n, uint32_t node, bool force)
+/* GUEST_PARK, or GUEST_LEAVE if the cluster cannot park. Only that one has a reason to wait for locks. */
+static int say_farewell(struct relay_nodes *n, uint32_t node, bool force, struct relay_own *ret)
 {
-    const struct guest_leave_in in = {.force = force};
-    struct relay_own q = {.opcode = GUEST_LEAVE,
-                          .in = bytes_of(&in, sizeof(in)),
-                          .ms = TRANSFER_MS,
-                          .large = true,
-                          .cancel = &n->watch_cancel};
-    int error;
+    struct guest_leave_in in = {.force = true};
+
+    *ret = (struct relay_own){.opcode = GUEST_PARK,
+                              .in = bytes_of(&in, sizeof(in)),
+                              .ms = TRANSFER_MS,
+                              .large = true,
+                              .cancel = &n->watch_cancel};
+    int r = say_in_turn(n, node, ret, NULL);
+    if (r == 0 && ret->error == ENOSYS) {
+        ret->opcode = GUEST_LEAVE;
+        in.force = force;
+        r = say_in_turn(n, node, ret, NULL);
+    }
+    ret->in = BYTES_NONE;
+    return r;
+}
+
+/* Keeps the reply for the next node. It is empty if the node had not opened its volume. The lock is held. */
+static void take_files(struct relay_nodes *n, uint32_t node, const struct relay_own *q)
+{
+    struct dec d = dec_of(enc_view(&q->out));
+    const uint8_t *p = q->opcode == GUEST_PARK ? dec_take(&d, sizeof(n->parking)) : NULL;
+    struct guest_open_file file;
+
+    if (p)
+        memcpy(&n->parking, p, sizeof(n->parking));
+    n->open_files = g_bytes_new(d.p, d.n);
+    n->left_behind = 0;
+    while ((p = dec_take(&d, sizeof(file)))) {
+        memcpy(&file, p, sizeof(file));
+        n->left_behind += file.ino == 0;
+        relay_binding_stored(n, node, file.handle);
+        (void)dec_take(&d, file.name_len);
+    }
+}
+
+bool relay_try_to_leave(struct relay_nodes *n, uint32_t node, bool force)
+{
+    struct relay_own q = {0};
 
     pthread_mutex_lock(&n->lock);
-    if (n->node != node || n->ending || n->pinned) {
+    /* After a reconnection the watch begins again. Its cancel would hit a farewell that is on its way. */
+    if (n->node != node || n->ending || n->pinned || relay_is_cancelled(&n->watch_cancel)) {
         pthread_mutex_unlock(&n->lock);
         return true;
     }
@@ -147,18 +242,17 @@ static bool try_to_leave(struct relay_nodes *n, uint32_t node, bool force)
     n->searching = true;
     bool quiet = await_quiet(n, node);
     pthread_mutex_unlock(&n->lock);
-    int r = quiet ? relay_say(n, node, &q, NULL) : 0;
+    int r = quiet ? say_farewell(n, node, force, &q) : -ERR_BUSY;
     pthread_mutex_lock(&n->lock);
     n->searching = false;
-    bool stays = !quiet || (r == 0 && q.error);
+    bool stays = r == -ERR_BUSY || (r == 0 && q.error);
     if (stays)
         n->node = node;
     else if (r == 0)
-        n->open_files = g_bytes_new(q.out.p, q.out.n);
+        take_files(n, node, &q);
     if (!stays) {
-        relay_binding_left(n, node, enc_view(&q.out));
         n->record->node = 0; /* a crash from here on loses the open files */
-        (void)relay_search_for_all(n, &n->watch_cancel, &error, NULL);
+        find_next(n, node);
     }
     pthread_cond_broadcast(&n->changed);
     pthread_mutex_unlock(&n->lock);
@@ -176,13 +270,13 @@ static void leave_drained(struct relay_nodes *n, uint32_t node)
         /* One that has begun to stop cannot wait. */
         while (clock_mono_ns() < until_ns &&
                watch(n, node, false, &n->watch_cancel) == GUEST_DRAINED) {
-            if (try_to_leave(n, node, false))
+            if (relay_try_to_leave(n, node, false))
                 return;
             relay_pause(&n->watch_cancel, LOOK_MS);
         }
         int advice = watch(n, node, false, &n->watch_cancel);
         if (advice == GUEST_DRAINED || advice == GUEST_STOPPING)
-            (void)try_to_leave(n, node, true);
+            (void)relay_try_to_leave(n, node, true);
     }
 }
 
@@ -196,11 +290,12 @@ static int follow(struct relay_nodes *n, uint32_t node)
 
     if (advice < 0)
         return RETRY_MS;
-    (void)!client_learn_nodes(n->client, node, &n->watch_cancel);
+    if (advice != GUEST_STOPPING) /* which waits only briefly */
+        (void)!client_learn_nodes(n->client, node, &n->watch_cancel);
     if (advice == GUEST_DRAINED)
         leave_drained(n, node);
     else if (advice == GUEST_STOPPING)
-        (void)try_to_leave(n, node, true);
+        (void)relay_try_to_leave(n, node, true);
     else
         relay_binding_resolve(n, node, &n->watch_cancel);
     return clock_mono_ns() - began_ns < ROUND_MS * UINT64_C(1000000) ? ROUND_MS : 0;

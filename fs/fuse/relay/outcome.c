@@ -22,11 +22,11 @@ static bool is_comparable(const struct relay_call *c, const struct saved_guest_h
     return c->state.opening && c->state.opening == h->opening;
 }
 
-static void adopt_state(const struct relay_call *c, struct saved_guest_handle *h)
+static void adopt_state(const struct guest_file_state *state, struct saved_guest_handle *h)
 {
-    h->losses = c->state.losses;
+    h->losses = state->losses;
     saved_order();
-    h->opening = c->state.opening;
+    h->opening = state->opening;
 }
 
 static void add_writes(struct relay_unsynced *u, struct saved_guest_handle *h, uint64_t from,
@@ -123,7 +123,7 @@ static void apply_state(const struct relay_call *c, struct saved_guest_handle *h
         if (h->rewrites && now->rolled_back)
             lose_rewrite(c->u, h);
         lose_writes(c->u, h);
-        adopt_state(c, h);
+        adopt_state(&c->state, h);
     } else if (now->size == 0 || (has_flushed && !c->error)) {
         end_covered_writes(c, h);
     } else if (h->writer.written <= c->began) {
@@ -159,7 +159,7 @@ static void apply_sync(const struct relay_call *c, struct saved_guest_handle *h)
     if (c->error == EIO)
         lose_locks(c->u, h);
     else if (c->has_state)
-        adopt_state(c, h);
+        adopt_state(&c->state, h);
 }
 
 static bool is_sync(const struct relay_call *c)
@@ -511,7 +511,7 @@ void outcome_wrote(const struct relay_call *c)
         marks_appended(c->u->marks, c->ino, get_le32(out));
     /* A concurrent request may have seen a later loss, which this write may be part of. */
     if (!h->writer.written || (is_comparable(c, h) && c->state.losses < h->losses))
-        adopt_state(c, h);
+        adopt_state(&c->state, h);
     if (!in->size || !relay_may_be_buffered(c->ask->body + RELAY_HEAD, c->answer))
         return;
     if (!c->state.opening)
@@ -525,7 +525,7 @@ void outcome_locked(const struct relay_call *c)
     struct saved_guest_handle *h = relay_handle_get(c);
 
     if (!h->writer.written && !is_comparable(c, h))
-        adopt_state(c, h);
+        adopt_state(&c->state, h);
     if (!h->locked && !h->lock_lost) /* an earlier write lock has been released */
         h->exclusive = false;
     h->locked = ++c->u->clock;
@@ -549,7 +549,7 @@ void outcome_truncated(const struct relay_call *c, uint64_t size)
     for (const GList *l = relay_handles_of(c->u, c->ino); l && revocable; l = l->next)
         ((struct saved_guest_handle *)l->data)->rewrites = l->data == own ? ++c->u->clock : 0;
     if (revocable && !own->writer.written) {
-        adopt_state(c, own);
+        adopt_state(&c->state, own);
         own->size = 0;
     }
     if (own)
@@ -604,5 +604,17 @@ void outcome_on_stored(void *unsynced, uint64_t handle)
         h->writer.written = 0;
         end_rewrite(u, h);
     }
+    pthread_mutex_unlock(&u->lock);
+}
+
+/* The locks that have moved are those of the opening that was left. A handle with another one is probed as usual. */
+void outcome_on_resumed(void *unsynced, const struct guest_resumed *resumed)
+{
+    struct relay_unsynced *u = unsynced;
+
+    pthread_mutex_lock(&u->lock);
+    struct saved_guest_handle *h = relay_handle_find(u, resumed->handle);
+    if (h && h->opening == resumed->left_opening && !h->writer.written)
+        adopt_state(&resumed->state, h);
     pthread_mutex_unlock(&u->lock);
 }

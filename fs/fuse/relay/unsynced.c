@@ -26,6 +26,7 @@ struct relay_unsynced *relay_unsynced_create(struct relay_nodes *nodes, struct r
     for (guint i = 0; i < losses->len; i++)
         losses_inherit(&u->losses, losses->pdata[i]);
     nodes->stored = outcome_on_stored;
+    nodes->resumed = outcome_on_resumed;
     nodes->stored_ctx = u;
     return u;
 }
@@ -33,6 +34,7 @@ struct relay_unsynced *relay_unsynced_create(struct relay_nodes *nodes, struct r
 void relay_unsynced_destroy(struct relay_unsynced *u)
 {
     u->nodes->stored = NULL;
+    u->nodes->resumed = NULL;
     losses_finish(&u->losses);
     lock_fence_destroy(u->fence);
     relay_handles_finish(u);

@@ -148,6 +148,7 @@ void outcome_lose_page(const struct relay_call *c); /* the WRITE of a mapped pag
  * also reports a loss of the handle's writes that is found later. */
 void outcome_report(struct relay_unsynced *u, uint64_t handle, bool syncs, bool in_doubt);
 void outcome_on_stored(void *unsynced, uint64_t handle); /* a relay_stored_fn; it takes the lock */
+void outcome_on_resumed(void *unsynced, const struct guest_resumed *resumed); /* likewise */
 
 /* --- lost_locks.c: the calls of base/lock_fence.h. The last two may release the lock. --- */
 
