@@ -40,6 +40,8 @@ void fake_after_write_by(struct client *c, pthread_t writer, void (*hook)(void *
 /* The same after the next reading transaction of the thread that made c, before it hears the
  * answer. */
 void fake_after_read(struct client *c, void (*hook)(void *arg), void *arg);
+/* The same before c next lists the sessions, on any thread. */
+void fake_before_sessions(struct client *c, void (*hook)(void *arg), void *arg);
 /* Every write is delayed until another thread had a chance, so that races happen. */
 void fake_shuffle(struct fake_cluster *k, bool on);
 /* The upper half of the shards, a group of their own, answers nothing until this is false. */

@@ -101,7 +101,7 @@ struct client {
     unsigned written_behind; /* by all other threads */
     unsigned read_behind[256];
     unsigned hook_in;
-    struct hook hook, after_read;
+    struct hook hook, after_read, before_sessions;
     unsigned fail_in;
     int fail_err;
     bool fail_late;     /* executed all the same */

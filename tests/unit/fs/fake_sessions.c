@@ -19,8 +19,21 @@ static void add_session(void *arg, uint64_t client, struct bytes name)
     s->list[s->n++] = (struct counter){.name = arena_copy(s->a, name), .value = client};
 }
 
+void fake_before_sessions(struct client *c, void (*hook)(void *arg), void *arg)
+{
+    pthread_mutex_lock(&c->k->lock);
+    c->before_sessions = (struct hook){.run = hook, .arg = arg};
+    pthread_mutex_unlock(&c->k->lock);
+}
+
 int client_sessions(struct client *c, struct arena *a, struct counter **ret, size_t *ret_n)
 {
+    pthread_mutex_lock(&c->k->lock);
+    struct hook hook = c->before_sessions;
+    c->before_sessions = (struct hook){0};
+    pthread_mutex_unlock(&c->k->lock);
+    if (hook.run)
+        fake_run_hook(&hook);
     if (c->fail_sessions) {
         c->fail_sessions = false;
         return -ERR_TIMEOUT;
