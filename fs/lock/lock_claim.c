@@ -80,15 +80,20 @@ static bool covers_held(const struct claimant *c)
     return true;
 }
 
-/* The row's own list is out of date while it is delegated. 1: look again. */
+/* The row's own list is out of date while it is delegated. 1: look again; -ENOLCK: the real one has ended with its session. */
 static int recall(struct claimant *c)
 {
     struct vnode *vn = c->vn;
     int rc = ranges_ask(c->row.list)
                  ? locks_write(vn->v, vn->ino, &c->row, c->session, NULL)
                  : locks_await_change(vn->v, vn->ino, c->row.version, RECALL_POLL_MS);
+    g_autoptr(GHashTable) live = NULL;
 
-    return rc < 0 ? rc : 1;
+    if (rc)
+        return rc;
+    return live_sessions(vn->v, &live) == 0 && !g_hash_table_contains(live, &c->claim->session)
+               ? -ENOLCK
+               : 1;
 }
 
 /* 0; 1: look again. */
