@@ -128,6 +128,8 @@ int volume_file_open(struct volume *v, fs_ino ino, int flags, const struct volum
 
 uint32_t volume_file_export(const struct volume_file *f)
 {
+    if (f->vn->unnamed)
+        orphan_may_be_linked_elsewhere(f->vn->v, f->vn->ino);
     return (f->vn->unnamed ? FILE_UNNAMED : 0) | (f->vn->never_linked ? FILE_NEVER_LINKED : 0);
 }
 

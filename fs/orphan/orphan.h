@@ -20,6 +20,10 @@ void reclaim_stop(struct volume *v); /* volume.stopping is set */
 /* Unregisters the mount, after all its threads have exited. */
 NODISCARD int member_leave(struct volume *v);
 
+/* --- foreign.c --- */
+/* Before another mount gets the right to give this file its first name. */
+void orphan_may_be_linked_elsewhere(struct volume *v, fs_ino ino);
+
 /* --- refs.c --- */
 /* Whether a kernel reference has kept the inode from being reclaimed so far, and still does under
  * this session. Then its data is complete although it has no links. */

@@ -234,6 +234,7 @@ void reap(struct keeper *k)
     GArray *inos = k->asked, *unknown = g_array_new(FALSE, FALSE, sizeof(fs_ino));
     /* An unlink that was read from the write-back log is lost with the session. */
     volume_thread_session(volume_session(k->v));
+    foreign_drop_changed(k);
     g_array_sort_with_data(inos, by_group, k);
     for (unsigned i = 0, n; i < inos->len; i += n) {
         const fs_ino *first = &g_array_index(inos, fs_ino, i);

@@ -315,6 +315,7 @@ static void collect(struct keeper *k)
         g_array_append_vals(is_held(v, ino) ? held : k->asked, ino, 1);
     }
     k->seen = i;
+    foreign_trim(v);
     v->orphans.released = false;
     pthread_mutex_unlock(&v->lock);
     g_free(all);
@@ -498,7 +499,7 @@ static int scan_shard(struct keeper *k, unsigned shard)
         if (key_parse_ino(p->key, 'O', &ino))
             return -EIO;
         ref_orphaned(k->v, ino);
-        orphan_add(k->v, ino);
+        foreign_add(k->v, ino, p->version);
     }
     if (s.err == 0)
         refs_scanned(k->v, shard, session);
@@ -601,12 +602,14 @@ struct orphan_state *orphan_create(void)
     struct orphan_state *o = g_new0(struct orphan_state, 1);
     refs_init(&o->refs);
     o->keeper_ns = KEEPER_NS;
+    o->foreign = g_hash_table_new_full(ino_hash, g_int64_equal, g_free, NULL);
     return o;
 }
 
 void orphan_destroy(struct orphan_state *o)
 {
     refs_finish(&o->refs);
+    g_hash_table_destroy(o->foreign);
     g_free(o);
 }
 

@@ -14,6 +14,8 @@ struct orphan_state {
     uint64_t keeper_ns; /* atomic: how often the keeper polls for questions; less often when idle */
     bool woken;         /* volume.lock: another mount has a question for the keeper */
     uint64_t round;     /* the number of the last question asked */
+    GHashTable
+        *foreign; /* volume.lock: a set of struct foreign_orphan; only the keeper removes one */
     /* volume.lock: calls of volume_confirm_handover; those that came before the last complete round of answers */
     uint64_t handovers, handovers_answered;
 };
@@ -43,6 +45,14 @@ struct keeper {
 NODISCARD int keeper_read(struct keeper *k, unsigned shard, struct txn *t);
 /* Answers pending questions during a long deletion, so that other mounts do not wait for it. */
 void keeper_answer(struct keeper *k);
+
+/* --- foreign.c --- */
+void foreign_add(struct volume *v, fs_ino ino,
+                 uint64_t version); /* a scan has found its orphan key */
+void foreign_trim(
+    struct volume *v); /* with volume.lock held: forgets those that have left the queue */
+/* After the answers: takes the inodes out of k->asked that may have had a name meanwhile. */
+void foreign_drop_changed(struct keeper *k);
 
 /* --- reclaim_wake.c --- */
 void *reclaim_wake_main(void *volume);
