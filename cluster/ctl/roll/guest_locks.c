@@ -43,8 +43,8 @@ int guest_locks_await(const struct ctl *ctl, struct client *c, uint32_t node, un
         if (is_late)
             return errmsg_set(
                 msg, -ERR_BUSY,
-                "%s, and guests lose their locks when their node restarts: stop such programs "
-                "(raftfsctl locks, raftfsctl session list), or accept that with "
+                "%s, and cannot take its locks to another node (see raftfs-upgrade(7)): stop such "
+                "programs (raftfsctl locks, raftfsctl session list), or accept their loss with "
                 "--break-guest-locks",
                 why.text);
         if (is_first)

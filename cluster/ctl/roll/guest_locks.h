@@ -2,8 +2,9 @@
 /*
  * guest_locks.h - keeps a roll from ending the locks of guests.
  *
- * A guest's locks do not move with it to another node. A drain waits for a short lock by itself, but not for one like
- * that of a database. A lock that is taken just before the drain is missed.
+ * A node counts the guests whose locks would not move with them: below level 11, of 0.7.0, or without another node to go
+ * to. A drain waits for a short lock of those by itself, but not for one like that of a database. A lock that is taken just
+ * before the drain is missed.
  */
 #pragma once
 
