@@ -38,6 +38,7 @@ node_end 1
 rm -r cluster/n1 && mv held cluster/n1
 node_start 1
 await_level cluster
+cluster_mount kv && guest_mount desk && unmount desk && unmount kv || fail "mount"
 ctl cert list >list 2>&1 && ! grep warning list || fail "cert list"
 mv cluster/desk.crt made.crt
 ctl cert list | grep '^desk ' && fail "it is listed"
