@@ -51,7 +51,7 @@ subdir('mr/local')
 
 # The two mains wire everything together, so they come last.
 raftfsd = executable('raftfsd', 'cluster/raftfsd/main.c', 'cluster/raftfsd/guest_mounts.c',
-  'cluster/raftfsd/guest_service.c', 'cluster/raftfsd/guest_settle.c', 'cluster/raftfsd/guest_volume.c',
+  'cluster/raftfsd/guest_moves.c', 'cluster/raftfsd/guest_service.c', 'cluster/raftfsd/guest_settle.c', 'cluster/raftfsd/guest_volume.c',
   'cluster/raftfsd/job_service.c', 'cluster/raftfsd/metrics.c', 'cluster/raftfsd/metrics_detours.c', 'cluster/raftfsd/metrics_readiness.c', 'cluster/raftfsd/local_reader.c',
   'cluster/raftfsd/activity_service.c', 'cluster/raftfsd/start_check.c', 'cluster/raftfsd/web_service.c',
   'cluster/raftfsd/mount_watch.c', 'cluster/raftfsd/quota_report.c',

@@ -149,6 +149,8 @@ bool node_level_stays(const struct node *n);
 
 /* Its machine is about to be stopped (member/drain.h). Any thread may ask. */
 bool node_drained(const struct node *n);
+/* It has no link to any other member. Any thread may ask. */
+bool node_is_alone(const struct node *n);
 /* The certificate with this key (base/net/tls.h) opens nothing any more (member/revoke.h). Any thread may ask. */
 bool node_revoked(const struct node *n, uint64_t key);
 /* The node with this id was removed from the cluster. Any thread may ask. */

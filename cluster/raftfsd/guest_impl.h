@@ -4,6 +4,7 @@
  *
  *   guest_service.c  requests: from the loop to a thread, and the answer back
  *   guest_mounts.c   the mounts that are served here, and telling them to leave
+ *   guest_moves.c    requests to other nodes, and mounts that have parked their locks here
  *   guest_settle.c   shortens the wait of a mount that has failed over
  *   guest_volume.c   the keeper: a thread that opens the volume, and closes it after the last mount
  */
@@ -14,6 +15,10 @@
 #include "cluster/raftfsd/fair_pool.h"
 #include "cluster/raftfsd/guest_service.h"
 #include "fs/guest/guest.h"
+
+/* When the node ends, it waits so long for its mounts to leave; and for those that can take their locks along: */
+#define HAND_OVER_MS 1500
+#define PARK_BY_MS   10000
 
 /* What may wait for something else is apart from what ends the waiting. */
 enum { NOTES, MOUNTS, FILES, LOCKS };
@@ -29,6 +34,8 @@ struct guest_request {
     unsigned lane;
     bool forwarded; /* by another node */
     bool ends_mount;
+    bool has_parked; /* .. but it stays in the session list */
+    int refusal;     /* an errno that answers it, or 0 */
     int64_t held;
     struct enc answer;
 };
@@ -47,8 +54,9 @@ struct guest_service {
     pthread_mutex_t lock; /* all below */
     pthread_cond_t changed;
     enum { SHUT, OPENING, OPEN } state;
-    int refused;       /* why it is SHUT again; 0: nobody needed it any more */
-    bool handing_over; /* the node ends, and its mounts may still take their files along */
+    int refused;              /* why it is SHUT again; 0: nobody needed it any more */
+    bool handing_over;        /* the node ends, and its mounts may still take their files along */
+    uint64_t handing_over_ns; /* since when */
     bool stopping, canceled;
     GPtrArray *mounts; /* guest_mounts.c */
     unsigned inside[FAIR_POOL_LANES];
@@ -87,12 +95,26 @@ void guest_mounts_report(struct guest_service *s);
 /* Adds to the activity of q's mount. Neither this nor the observer is called with the lock. */
 struct guest_observer guest_mounts_observer(struct guest_request *q, uint32_t pid,
                                             struct bytes command);
-/* Whether any is left that would follow that advice. */
+/* Sets handing_over, and tells them. */
+void guest_mounts_begin_hand_over(struct guest_service *s);
+/* Whether any is left that would follow that advice, and still has time. */
 bool guest_mounts_may_leave(const struct guest_service *s);
+/* For a GUEST_PARK: 0, and the node will not end under it; or its errno. */
+NODISCARD int guest_mounts_admit_park(struct guest_service *s, const struct guest_request *q);
+bool guest_mounts_has(const struct guest_service *s, uint64_t key, uint64_t number); /* listed */
 void guest_mounts_drop(struct guest_service *s, uint64_t key, uint64_t number, const char *why);
 void guest_mounts_drop_silent(struct guest_service *s);
 /* Drops one whose certificate was revoked. False: there is none. */
 bool guest_mounts_take_revoked(struct guest_service *s, uint64_t *ret_key, uint64_t *ret_number);
+
+/* --- guest_moves.c --- */
+
+/* guest_peers.ask. It blocks, and needs the open volume. */
+NODISCARD int guest_ask_node(void *service, uint32_t node, struct bytes request, unsigned ms,
+                             struct enc *ret);
+void guest_moves_connect(struct guest_service *s);           /* s->guests, which is new */
+void guest_moves_wake(struct guest_service *s);              /* a parked mount may be due to end */
+bool guest_moves_are_pending(const struct guest_service *s); /* with the lock: some are parked */
 
 /* --- guest_settle.c: both block, and need the open volume --- */
 

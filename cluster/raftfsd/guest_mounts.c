@@ -25,6 +25,8 @@ struct mount {
     char *text; /* what the log says of it; NULL: it has only asked whether this node works */
     struct guest_request *watch; /* parked; or NULL */
     uint64_t watched_ns;         /* when the last one came; 0: none has */
+    bool parks;                  /* as its last watch has announced */
+    uint64_t awaited_until_ns;   /* by a node that ends, so that it can park; or 0 */
     struct activity *activity;
     struct collector *collector;
     char *from;
@@ -94,6 +96,10 @@ void guest_mounts_note(struct guest_service *s, const struct guest_request *q,
     if (!m)
         return;
     m->heard_ns = now;
+    if (q->head.opcode == GUEST_RESUME) { /* it has locks here before its first watch */
+        m->watched_ns = now;
+        m->parks = true;
+    }
     bool comes = !m->text && q->lane != MOUNTS;
     if (comes) {
         m->text = describe(from);
@@ -178,6 +184,9 @@ int guest_mounts_watch(struct guest_service *s, struct guest_request *q,
         memcpy(m->name, q->wants.p + fixed, length);
         m->name[length] = '\0';
         m->watched_ns = clock_mono_ns();
+        m->parks = in.parks == 1;
+        if (s->state == OPEN)
+            guests_note_parking(s->guests, q->key, q->mount, m->parks);
         if (m->watch)
             answer_watch(s, TAKE(m->watch), false);
     }
@@ -198,15 +207,64 @@ void guest_mounts_advise(struct guest_service *s)
     }
 }
 
+/* --- leaving ------------------------------------------------------------------------------------ */
+
+static bool is_alive(const struct mount *m)
+{
+    return m->watched_ns && clock_mono_ns() < m->watched_ns + ALIVE_NS;
+}
+
+static bool is_early(const struct guest_service *s)
+{
+    return clock_mono_ns() < s->handing_over_ns + HAND_OVER_MS * UINT64_C(1000000);
+}
+
+static bool is_awaited(const struct guest_service *s, const struct mount *m)
+{
+    return clock_mono_ns() < m->awaited_until_ns && !node_is_alone(s->node);
+}
+
+/* Over a full link a mount needs seconds to finish its requests, and sends no watch meanwhile. Those that arrive later
+ * get less time, or the mounts of a cluster that stops as a whole would keep it running. */
+void guest_mounts_begin_hand_over(struct guest_service *s)
+{
+    const bool moves_locks = s->state == OPEN && guests_can_park(s->guests);
+    s->handing_over = true;
+    s->handing_over_ns = clock_mono_ns();
+    for (guint i = 0; i < s->mounts->len; i++) {
+        struct mount *m = s->mounts->pdata[i];
+        if (moves_locks && m->parks && is_alive(m))
+            m->awaited_until_ns = clock_deadline(PARK_BY_MS);
+    }
+    guest_mounts_advise(s);
+}
+
 bool guest_mounts_may_leave(const struct guest_service *s)
 {
-    uint64_t now = clock_mono_ns();
     for (guint i = 0; i < s->mounts->len; i++) {
         const struct mount *m = s->mounts->pdata[i];
-        if (m->watched_ns && now < m->watched_ns + ALIVE_NS)
+        if ((is_alive(m) && is_early(s)) || is_awaited(s, m))
             return true;
     }
     return false;
+}
+
+int guest_mounts_admit_park(struct guest_service *s, const struct guest_request *q)
+{
+    struct mount *m = find_mount(s, q->key, q->mount);
+    if (advice_of(s) == GUEST_STAY)
+        return -EAGAIN;
+    if (s->handing_over && (node_is_alone(s->node) || !(is_early(s) || (m && is_awaited(s, m)))))
+        return -ENOSYS; /* the node will be gone before the files are fetched */
+    if (m)
+        m->awaited_until_ns = clock_deadline(PARK_BY_MS);
+    return 0;
+}
+
+bool guest_mounts_has(const struct guest_service *s, uint64_t key, uint64_t number)
+{
+    const struct mount *m = find_mount(s, key, number);
+    return m && m->text;
 }
 
 /* --- the end of mounts -------------------------------------------------------------------------- */

@@ -5,8 +5,9 @@
 #include "cluster/node/read_only_mounts.h"
 #include "cluster/raftfsd/guest_impl.h"
 
-#define HAND_OVER_MS  1500 /* when the node ends: for its mounts to leave, */
-#define STOP_GRACE_MS 500  /* and then for what is under way */
+#define STOP_GRACE_MS 500  /* when the node ends and its mounts have left: for what is under way */
+#define LOOK_MS       250  /* .. until then, whether they still can */
+#define AFTERWARDS_MS 1500 /* for the rest of its stop, if it has waited longer than HAND_OVER_MS */
 /* Bytes of requests that are here: of one certificate, of all. */
 #define HELD_EACH ((int64_t)MIB(64))
 #define HELD_ALL  ((int64_t)MIB(256))
@@ -27,9 +28,20 @@ struct held {
     int64_t bytes;
 };
 
+static bool is_from_next_node(const struct guest_request *q)
+{
+    return q->head.opcode == GUEST_FETCH || q->head.opcode == GUEST_CONFIRM;
+}
+
+static bool is_departure(const struct guest_request *q)
+{
+    return q->head.opcode == GUEST_LEAVE || q->head.opcode == GUEST_PARK;
+}
+
 bool guest_request_is_farewell(const struct guest_request *q)
 {
-    return q->lane == NOTES || q->head.opcode == FUSE_DESTROY || q->head.opcode == GUEST_LEAVE;
+    return q->lane == NOTES || q->head.opcode == FUSE_DESTROY || is_departure(q) ||
+           q->head.opcode == GUEST_UNPARK || is_from_next_node(q);
 }
 
 /* --- requests ----------------------------------------------------------------------------------- */
@@ -62,7 +74,7 @@ static void answer(void *arg) /* on the loop's thread */
 {
     struct guest_request *q = arg;
     node_answer(q->s->node, q->conn_token, enc_view(&q->answer));
-    if (q->ends_mount)
+    if (q->ends_mount && !q->has_parked)
         read_only_mounts_gone(q->s->node, q->key, q->mount);
     if (q->held)
         (void)hold(q->s, q->key, -q->held);
@@ -115,7 +127,11 @@ static void carry_out(struct guest_request *q)
                               &q->answer);
     if (q->head.opcode == GUEST_SETTLE && error_of(q, at) == -EREMOTE)
         set_error(q, at, guest_settle_forward(s, q));
-    q->ends_mount |= q->head.opcode == GUEST_LEAVE && error_of(q, at) == 0;
+    q->ends_mount |= is_departure(q) && error_of(q, at) == 0;
+    q->has_parked = q->ends_mount && q->head.opcode == GUEST_PARK &&
+                    get_le64(q->answer.p + at + sizeof(struct fuse_out_header)) != 0;
+    if (q->head.opcode == GUEST_CONFIRM || q->head.opcode == GUEST_RESUME)
+        guest_moves_wake(s);
     q->ends_mount |= error_of(q, at) == -EUSERS; /* it has no place here */
     int r = guest_volume_leave(s, q->lane) ? ended(q, at) : 0;
     if (r < 0) {
@@ -126,11 +142,17 @@ static void carry_out(struct guest_request *q)
     frame_end(&q->answer, begin, MSG_files_reply, q->id);
 }
 
-/* DESTROY and LEAVE want a head; the others nothing. */
+/* Answers a request that is not executed. NOTES want nothing, and the others a head. */
 static void confirm(struct guest_request *q)
 {
-    const struct fuse_out_header h = {.len = sizeof(h), .unique = q->head.unique};
-    const struct msg_files_reply m = {.answer = bytes_of(&h, q->lane == NOTES ? 0 : sizeof(h))};
+    const int error = q->refusal ?: is_from_next_node(q) ? -ENOENT : 0;
+    const size_t n = q->head.opcode == GUEST_PARK && !error ? sizeof(struct guest_parking) : 0;
+    const struct {
+        struct fuse_out_header head;
+        struct guest_parking nothing;
+    } out = {{.len = (uint32_t)(sizeof(out.head) + n), .error = error, .unique = q->head.unique}};
+    const struct msg_files_reply m = {.answer =
+                                          bytes_of(&out, q->lane == NOTES ? 0 : out.head.len)};
     FRAME(&q->answer, files_reply, q->id, &m);
 }
 
@@ -150,7 +172,7 @@ static void run(void *ctx, void *job)
 {
     struct guest_service *s = ctx;
     struct guest_request *q = job;
-    int r = node_revoked(s->node, q->key) ? -ERR_DENIED : guest_volume_enter(s, q);
+    int r = node_revoked(s->node, q->key) ? -ERR_DENIED : q->refusal ? 1 : guest_volume_enter(s, q);
     if (r < 0)
         refuse(q, r);
     else if (r > 0)
@@ -185,6 +207,8 @@ static unsigned lane_of(const struct guest_request *q)
         return NOTES;
     case FUSE_DESTROY:
     case GUEST_LEAVE:
+    case GUEST_PARK:
+    case GUEST_UNPARK:
         return MOUNTS;
     case FUSE_SETLKW:
         return is_unlock(q->wants) ? FILES : LOCKS;
@@ -224,7 +248,7 @@ static bool read_request(struct guest_request *q, const struct net_peer *from, u
     q->rights =
         q->forwarded ? (struct guest_rights){.directory = "/", .read_only = true} : from->guest;
     q->rights.directory = g_strdup(q->rights.directory);
-    return !q->forwarded || q->head.opcode == GUEST_SETTLE;
+    return !q->forwarded || q->head.opcode == GUEST_SETTLE || is_from_next_node(q);
 }
 
 /* Takes q over if it returns 0. With the lock. */
@@ -236,6 +260,8 @@ static int accept_request(struct guest_service *s, struct guest_request *q,
     if (q->head.opcode == GUEST_WATCH)
         return guest_mounts_watch(s, q, from);
     guest_mounts_note(s, q, from);
+    if (q->head.opcode == GUEST_PARK)
+        q->refusal = guest_mounts_admit_park(s, q);
     return fair_pool_put(s->pool, q->lane, q->key, q);
 }
 
@@ -297,14 +323,23 @@ uint32_t guest_service_counters(const struct guest_service *s, struct counter *r
     return 1;
 }
 
+static void postpone_end(void *host) /* on the loop's thread */
+{
+    host_stop_within(host, LOOK_MS + AFTERWARDS_MS);
+}
+
 /* With the lock. */
 static void hand_over(struct guest_service *s)
 {
-    uint64_t until_ns = clock_mono_ns() + HAND_OVER_MS * UINT64_C(1000000);
-    s->handing_over = true;
-    guest_mounts_advise(s);
-    while (guest_mounts_may_leave(s) && clock_mono_ns() < until_ns)
-        cond_wait_until(&s->changed, &s->lock, until_ns);
+    const uint64_t usual_ns = clock_deadline(HAND_OVER_MS - LOOK_MS),
+                   until_ns = clock_deadline(PARK_BY_MS + GUEST_PARKED_MS);
+    guest_mounts_begin_hand_over(s);
+    while (clock_mono_ns() < until_ns &&
+           (guest_mounts_may_leave(s) || (guest_moves_are_pending(s) && !node_is_alone(s->node)))) {
+        if (clock_mono_ns() > usual_ns)
+            host_post(s->host, postpone_end, s->host);
+        cond_wait_until(&s->changed, &s->lock, clock_deadline(LOOK_MS));
+    }
 }
 
 void guest_service_stop(struct guest_service *s)

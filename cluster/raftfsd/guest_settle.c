@@ -11,36 +11,22 @@
 #define FORWARD_MS 2000
 #define CLOSE_MS   300
 
-static bool is_success(struct bytes reply)
-{
-    struct arena a CLEANUP(arena_finish) = {0};
-    struct msg_files_reply m;
-    return dec_files_reply(reply, &a, &m) == 0 && m.status == 0 &&
-           m.answer.n == sizeof(struct fuse_out_header) &&
-           get_le32(m.answer.p + offsetof(struct fuse_out_header, error)) == 0;
-}
-
 int guest_settle_forward(struct guest_service *s, const struct guest_request *q)
 {
     struct {
         struct fuse_in_header head;
         struct guest_settle_in in;
     } request = {.head = {.len = sizeof(request), .opcode = GUEST_SETTLE}};
-    struct enc e CLEANUP(enc_finish) = {0};
-    struct buf *reply = NULL;
-    unsigned type;
+    struct enc reply CLEANUP(enc_finish) = {0};
 
     ASSERT(q->wants.n == sizeof(request));
     memcpy(&request.in, q->wants.p + sizeof(request.head), sizeof(request.in));
     if (q->forwarded || request.in.node == s->id)
         return -EAGAIN;
-    enc_files(&e, &(struct msg_files){.request = bytes_of(&request, sizeof(request))});
-    int r = client_ask_node(s->client, request.in.node, MSG_files, enc_view(&e), FORWARD_MS, &type,
-                            &reply);
-    if (r < 0) /* it may have joined or moved */
-        (void)!client_learn_nodes(s->client, s->id, NULL);
-    const bool settled = r == 0 && type == MSG_files_reply && is_success(buf_bytes(reply));
-    buf_unref(reply);
+    const int r =
+        guest_ask_node(s, request.in.node, bytes_of(&request, sizeof(request)), FORWARD_MS, &reply);
+    const bool settled = r == 0 && reply.n == sizeof(struct fuse_out_header) &&
+                         get_le32(reply.p + offsetof(struct fuse_out_header, error)) == 0;
     return settled ? 0 : -EAGAIN;
 }
 

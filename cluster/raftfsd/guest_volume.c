@@ -44,7 +44,11 @@ static int open_files(struct guest_service *s, struct errmsg *msg)
     (void)volume_thread_patience(0);
     volume_thread_cancel(NULL);
     client_cancel_finish(&never);
-    return r < 0 ? r : guests_create(s->volume, &s->guests);
+    if (r == 0)
+        r = guests_create(s->volume, &s->guests);
+    if (r == 0)
+        guest_moves_connect(s);
+    return r;
 }
 
 static int open_volume(struct guest_service *s, struct errmsg *msg)
@@ -96,7 +100,8 @@ static void keep(struct guest_service *s)
 {
     s->state = OPEN;
     pthread_cond_broadcast(&s->changed);
-    while (count_inside(s) > 0 || (s->mounts->len > 0 && !s->stopping)) {
+    while (count_inside(s) > 0 ||
+           ((s->mounts->len > 0 || guest_moves_are_pending(s)) && !s->stopping)) {
         cond_wait_until(&s->changed, &s->lock, clock_mono_ns() + TICK_S * UINT64_C(1000000000));
         guest_mounts_drop_silent(s);
         guest_mounts_advise(s);
@@ -104,7 +109,8 @@ static void keep(struct guest_service *s)
         end_revoked(s);
         pthread_mutex_unlock(&s->lock);
         guests_tick(s->guests, clock_mono_ns());
-        s->n_locking = guests_count_locking(s->guests, clock_mono_ns() - UINT64_C(1000000000));
+        s->n_locking = guests_count_locking(s->guests, clock_mono_ns() - UINT64_C(1000000000),
+                                            !node_is_alone(s->node));
         pthread_mutex_lock(&s->lock);
     }
     s->n_locking = 0;

@@ -41,8 +41,10 @@ static bool may_overtake(const struct op *r)
 /* A FLUSH or FSYNC concerns one file, and cannot be cancelled while its group is unavailable. */
 static bool must_precede(const struct op *old, const struct op *r)
 {
-    return has_effect(old) && (!(old->kind->flags & OP_FLUSHES) ||
-                               old->head.nodeid == r->head.nodeid || r->head.opcode == GUEST_LEAVE);
+    const bool flushes_all = r->head.opcode == GUEST_LEAVE || r->head.opcode == GUEST_PARK;
+
+    return has_effect(old) &&
+           (!(old->kind->flags & OP_FLUSHES) || old->head.nodeid == r->head.nodeid || flushes_all);
 }
 
 /* With the lock held, as the next two. */

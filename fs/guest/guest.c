@@ -28,6 +28,7 @@ int guests_create(struct volume *volume, struct guests **ret)
     pthread_mutex_init(&g->lock, NULL);
     pthread_cond_init(&g->op_ended, NULL);
     g->mounts = g_ptr_array_new();
+    g->parked = g_ptr_array_new();
     g->running = g_ptr_array_new();
     rng_seed_os(&g->rng);
     g->leases = lease_table_create(volume);
@@ -35,6 +36,11 @@ int guests_create(struct volume *volume, struct guests **ret)
     volume_on_evict(volume, on_evict, g);
     *ret = g;
     return 0;
+}
+
+void guests_set_peers(struct guests *all, const struct guest_peers *peers)
+{
+    all->peers = *peers;
 }
 
 /* --- mounts ------------------------------------------------------------------------------------- */
@@ -70,16 +76,22 @@ static struct guest *find_guest(struct guests *all, uint64_t key, uint64_t mount
     return NULL;
 }
 
-/* Returns whose places are all taken, or NULL. */
-static const char *exhausted_limit(const struct guests *all, uint64_t key)
+/* Returns whose places are all taken, or NULL. A parked mount keeps its place, and can come back to it. coming: the
+ * number of a mount that asks for one, or NULL. */
+static const char *exhausted_limit(struct guests *all, uint64_t key, const uint64_t *coming)
 {
-    unsigned same = 0;
+    unsigned same = 0, total = all->mounts->len;
+    const struct guest *g;
 
     for (guint i = 0; i < all->mounts->len; i++)
         same += ((const struct guest *)all->mounts->pdata[i])->key == key;
-    return same >= GUESTS_MAX_OF_KEY        ? "certificate"
-           : all->mounts->len >= GUESTS_MAX ? "node"
-                                            : NULL;
+    for (guint i = 0; (g = parking_guest_at(all, i)); i++) {
+        if ((coming && g->key == key && g->mount == *coming) || find_guest(all, g->key, g->mount))
+            continue;
+        same += g->key == key;
+        total++;
+    }
+    return same >= GUESTS_MAX_OF_KEY ? "certificate" : total >= GUESTS_MAX ? "node" : NULL;
 }
 
 void guest_end(struct guest *g)
@@ -100,7 +112,7 @@ static int enter(struct guests *all, uint64_t key, uint64_t mount, const struct 
 {
     pthread_mutex_lock(&all->lock);
     struct guest *g = find_guest(all, key, mount);
-    const char *limit = !g && make ? exhausted_limit(all, key) : NULL;
+    const char *limit = !g && make ? exhausted_limit(all, key, &mount) : NULL;
     if (!g && make && !limit)
         g = guest_create(all, key, mount, make);
     if (g) {
@@ -278,7 +290,7 @@ void guests_serve_observed(struct guests *all, uint64_t key, uint64_t mount,
 {
     const size_t begin = answer->n;
     struct op r = {.rights = rights, .observer = observer, .answer = answer};
-    struct guest *g;
+    struct guest *g = NULL;
 
     if (request.n == 0) {
         if (enter(all, key, mount, NULL, &g) == 0)
@@ -288,9 +300,13 @@ void guests_serve_observed(struct guests *all, uint64_t key, uint64_t mount,
     memset(enc_room(answer, sizeof(struct fuse_out_header)), 0, sizeof(struct fuse_out_header));
     int rc = op_parse(&r, request);
     bool silent = r.kind && (r.kind->flags & OP_SILENT);
-    if (rc == 0)
+    if (rc == 0 && (r.kind->flags & OP_NODES_ONLY))
+        rc = -ENOSYS;
+    if (rc == 0 && r.head.opcode == GUEST_UNPARK) /* it needs no place in the table */
+        parking_cancel(all, key, r.in.parking.ticket);
+    else if (rc == 0)
         rc = enter(all, key, mount, silent ? NULL : rights, &g);
-    if (rc == 0) {
+    if (g) {
         r.guest = g;
         op_act_as(&r, (struct guest_user){r.head.uid, r.head.gid});
         op_begin(&r);
@@ -334,6 +350,15 @@ void guests_take_evictions(struct guests *all, uint64_t key, uint64_t mount, str
     pthread_mutex_unlock(&all->lock);
 }
 
+void guests_note_parking(struct guests *all, uint64_t key, uint64_t mount, bool parks)
+{
+    pthread_mutex_lock(&all->lock);
+    struct guest *g = find_guest(all, key, mount);
+    if (g)
+        g->parks = parks;
+    pthread_mutex_unlock(&all->lock);
+}
+
 void op_answer(struct op *r, const void *p, size_t n)
 {
     enc_raw(r->answer, p, n);
@@ -348,7 +373,7 @@ static bool has_expired(const struct guest *g, uint64_t now_ns)
     const uint64_t silent_ms = now_ns > g->heard_ns ? (now_ns - g->heard_ns) / 1000000 : 0;
 
     return silent_ms >= GUEST_SILENCE_MS ||
-           (silent_ms >= VISIT_MS && !g->has_stayed && exhausted_limit(g->all, g->key));
+           (silent_ms >= VISIT_MS && !g->has_stayed && exhausted_limit(g->all, g->key, NULL));
 }
 
 /* Unlists one mount that has expired. The caller gets the list's reference. */
@@ -395,6 +420,7 @@ void guests_tick(struct guests *all, uint64_t now_ns)
     pthread_mutex_unlock(&all->lock);
     for (; lingering; lingering = g_slist_delete_link(lingering, lingering))
         guest_unref(lingering->data);
+    parking_tick(all, now_ns);
     while ((g = take_silent(all, now_ns)))
         guest_unref(g);
     sweep_all(all, now_ns);
@@ -456,6 +482,7 @@ void guests_destroy(struct guests *all)
     content_tags_destroy(all->tags);
     lease_table_destroy(all->leases);
     g_ptr_array_unref(all->mounts);
+    g_ptr_array_unref(all->parked);
     g_ptr_array_unref(all->running);
     pthread_cond_destroy(&all->op_ended);
     pthread_mutex_destroy(&all->lock);

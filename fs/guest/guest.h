@@ -12,7 +12,7 @@
  * or has capabilities.
  *
  * A mount's open files and locks exist only on this node. On another node its open files return
- * -EIO, unless it has handed them over (GUEST_LEAVE).
+ * -EIO, unless it has handed them over (GUEST_LEAVE; with their locks, GUEST_PARK).
  */
 #pragma once
 
@@ -28,6 +28,9 @@
 #define HANDLES_MAX       8192 /* of one mount; of all of a certificate, and of all: */
 #define HANDLES_OF_KEY    16384
 #define HANDLES_ALL       65536
+/* What one mount can take to another node: locked or unlinked files, and their locks. */
+#define PARKED_FILES_MAX  1024
+#define PARKED_RANGES_MAX 16384
 /* Limits on requests that wait for a lock: at one node, of one mount, and of one of its users. */
 #define GUESTS_WAITING_MAX      2304
 #define GUESTS_WAITING_OF_MOUNT 600
@@ -46,6 +49,19 @@ struct guests;
 NODISCARD int guests_create(struct volume *volume, struct guests **ret);
 /* Closes all files, and waits until all leases have expired. No other call may be in progress. */
 void guests_destroy(struct guests *g);
+
+/* The other nodes, to and from which mounts move their locks. Both functions are called on any thread, without a lock. */
+struct guest_peers {
+    uint32_t id; /* of this node */
+    /* Has another node run guests_serve_forwarded, and appends its answer. -EAGAIN: it is busy; -EHOSTUNREACH. */
+    int (*ask)(void *ctx, uint32_t node, struct bytes request, unsigned timeout_ms,
+               struct enc *ret);
+    void (*dropped)(void *ctx, uint64_t key, uint64_t mount); /* a parked mount was; may be NULL */
+    void *ctx;
+};
+/* Before the first request. Without it GUEST_PARK gives ENOSYS. The caller of guests_serve decides whether a mount
+ * may park now. */
+void guests_set_peers(struct guests *g, const struct guest_peers *peers);
 
 /* Executes one request. Blocks as the volume does; any number of threads may call it. The mount is
  * identified by `key`, that of its certificate, and `mount`, a random number that it chose. The
@@ -75,10 +91,15 @@ void guests_serve_forwarded(struct guests *g, struct bytes request, struct enc *
  * Never blocks. */
 void guests_take_evictions(struct guests *g, uint64_t key, uint64_t mount, struct enc *ret);
 /* Expires the mounts that have been silent for GUEST_SILENCE_MS: closes their files and releases
- * their locks. Also closes open files that were moved out of a guest's directory. Blocks as the
+ * their locks. The same for parked ones that have moved or expired. Also closes open files that were moved out of a guest's directory. Blocks as the
  * volume does. now_ns: clock_mono_ns. */
 void guests_tick(struct guests *g, uint64_t now_ns);
-/* How many mounts have kept a file locked from this time (clock_mono_ns) until now. */
-unsigned guests_count_locking(struct guests *all, uint64_t since_ns);
+/* What a mount has announced in its GUEST_WATCH: whether it sends GUEST_PARK. Never blocks, nor does the next one. */
+void guests_note_parking(struct guests *g, uint64_t key, uint64_t mount, bool parks);
+unsigned guests_count_parked(struct guests *g);
+bool guests_can_park(const struct guests *g); /* at the cluster's level */
+/* How many mounts have kept a file locked from this time (clock_mono_ns) until now. has_peer: there is a node for them
+ * to go to, so those do not count that would take all their locks along. */
+unsigned guests_count_locking(struct guests *all, uint64_t since_ns, bool has_peer);
 /* Makes all current and future waits fail with EINTR. Call it before guests_destroy. */
 void guests_cancel(struct guests *g);

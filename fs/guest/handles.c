@@ -50,6 +50,9 @@ static const char *exhausted_limit(const struct guest *g, bool was_open)
         const struct guest *other = all->mounts->pdata[i];
         same += other->key == g->key ? g_hash_table_size(other->handles) : 0;
     }
+    const struct guest *parked;
+    for (guint i = 0; (parked = parking_guest_at(all, i)); i++)
+        same += parked->key == g->key ? g_hash_table_size(parked->handles) : 0;
     if (g_hash_table_size(g->handles) >= HANDLES_MAX)
         return "mount";
     if (same >= factor * HANDLES_OF_KEY)

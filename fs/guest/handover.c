@@ -6,19 +6,19 @@
  *
  * A file is not reopened, and returns EIO from then on, if the move would not be transparent: its fsync
  * has a loss to report, or has just reported one in a reply that the mount may have missed; it has no
- * name; or the mount holds a lock on it. Locks do not move, because another mount could take one in
- * between. They belong to processes, so it does not matter through which handle one was taken.
+ * name; or the mount holds a lock on it. Locks belong to processes, so it does not matter through which
+ * handle one was taken. The last two kinds of file move only from node to node (parking.c).
  */
 #include "fs/guest/impl.h"
 #include "fs/guest/permissions.h"
 
-static void hand_over(struct op *r, struct handle *h)
+bool handover_list(struct op *r, struct handle *h)
 {
     pthread_mutex_lock(&r->guest->all->lock);
     const bool has_failed = h->error != 0;
     pthread_mutex_unlock(&r->guest->all->lock);
     if (h->file && (handle_sync(r, h) < 0 || has_failed))
-        return;
+        return false;
     const struct location at = inode_location(r->guest, h->ino);
     const bool moves = !locks_held(r->guest, h->ino) && links_allow_handover(r->guest, h->ino);
     const size_t opener_len = op_from_workstation(r) ? sizeof(h->opener) : 0;
@@ -31,6 +31,7 @@ static void hand_over(struct op *r, struct handle *h)
     op_answer(r, &file, sizeof(file));
     op_answer(r, &h->opener, opener_len);
     op_answer(r, at.name, strlen(at.name));
+    return true;
 }
 
 int op_leave(struct op *r)
@@ -39,13 +40,13 @@ int op_leave(struct op *r)
         return -EBUSY;
     g_autoptr(GPtrArray) handles = handles_list(r->guest);
     for (guint i = 0; i < handles->len; i++)
-        hand_over(r, handles->pdata[i]);
+        (void)handover_list(r, handles->pdata[i]);
     return op_destroy(r);
 }
 
 /* The owner may have created it read-only, or changed the mode since; a chmod would allow it anyway. On a workstation
  * that also holds if the owner is another of its users. */
-static int may_reopen(const struct op *r, const struct volume_attr *a, int flags)
+int handover_may_reopen(const struct op *r, const struct volume_attr *a, int flags)
 {
     if (!S_ISREG(a->mode) && !S_ISDIR(a->mode))
         return -ENXIO;
@@ -60,9 +61,14 @@ static int may_reopen(const struct op *r, const struct volume_attr *a, int flags
                                   : rc;
 }
 
+int handover_flags(uint32_t listed)
+{
+    return guest_flags_decode(listed) & VOLUME_OPEN_FLAGS & ~O_TRUNC;
+}
+
 static int reopen(struct op *r, const struct guest_open_file *was, const struct location *at)
 {
-    const int flags = guest_flags_decode(was->flags) & VOLUME_OPEN_FLAGS & ~O_TRUNC;
+    const int flags = handover_flags(was->flags);
     struct volume_file *file = NULL;
     struct volume_attr a;
     uint64_t number = was->handle;
@@ -71,7 +77,7 @@ static int reopen(struct op *r, const struct guest_open_file *was, const struct 
     if (rc == 0)
         rc = volume_getattr(r->volume, was->ino, &a);
     if (rc == 0)
-        rc = may_reopen(r, &a, flags);
+        rc = handover_may_reopen(r, &a, flags);
     if (rc == 0 && S_ISREG(a.mode))
         rc = volume_file_open(r->volume, a.ino, flags, &r->who, &file);
     return rc ? rc : handle_add(r, a.ino, flags, file, &number);

@@ -16,10 +16,13 @@
 #include "fs/guest/content_tags.h"
 #include "fs/guest/guest.h"
 #include "fs/guest/lease_table.h"
+#include "fs/guest/move.h"
+#include "fs/handover.h"
 #include "fs/lock/lock.h"
 #include "fs/schema/schema.h"
 
 #define INODES_MAX 16384 /* of one mount; the kernel looks evicted ones up again */
+#define MS_NS      UINT64_C(1000000)
 /* The flags of open(2) that the volume uses. */
 #define VOLUME_OPEN_FLAGS (O_ACCMODE | O_APPEND | O_TRUNC | O_SYNC | O_DSYNC | O_DIRECT)
 
@@ -27,8 +30,10 @@ struct guests {
     struct volume *volume;
     struct lease_table *leases;
     struct content_tags *tags;
+    struct guest_peers peers;
     pthread_mutex_t lock; /* guards the rest and each guest's tables; before volume.lock */
     GPtrArray *mounts;    /* struct guest */
+    GPtrArray *parked;    /* parking.c */
     GSList *lingering;    /* those that have ended, but must keep their locks for now */
     GPtrArray *running;   /* struct op */
     struct rng rng;
@@ -45,6 +50,7 @@ struct guest {
     unsigned refs;   /* one for the list of mounts, one for each request */
     bool ended;      /* no longer listed */
     bool has_stayed; /* it has asked for more than whether this node works */
+    bool parks;      /* it has announced GUEST_PARK */
     bool has_generation;
     uint16_t generation; /* the newest that a request had */
     uint16_t epoch;      /* of the binding; 0: there is none */
@@ -99,6 +105,8 @@ union op_args { /* the fixed part of a request */
     struct guest_settle_in settle;
     struct guest_lease_in lease;
     struct guest_renamed_in renamed;
+    struct guest_parking parking;
+    struct move_request move;
 };
 
 /* A request's hold on a file (claims.c). */
@@ -138,10 +146,11 @@ struct op {
 enum {                 /* of a request */
        OP_CHANGES = 1, /* refused if the guest may only read */
        OP_NO_INODE = 2,
-       OP_SILENT = 4,     /* no answer, not even an error */
-       OP_HANDLE = 8,     /* about an open file: -EIO where others get -ESTALE */
-       OP_FLUSHES = 16,   /* .. and only completes earlier requests, wherever the file is by now */
-       OP_FORWARDED = 32, /* a node may send it; op.guest is then unlisted, and has no tables */
+       OP_SILENT = 4,      /* no answer, not even an error */
+       OP_HANDLE = 8,      /* about an open file: -EIO where others get -ESTALE */
+       OP_FLUSHES = 16,    /* .. and only completes earlier requests, wherever the file is by now */
+       OP_FORWARDED = 32,  /* a node may send it; op.guest is then unlisted, and has no tables */
+       OP_NODES_ONLY = 64, /* .. and a guest may not */
 };
 struct op_kind {
     uint8_t fixed;       /* bytes before the strings */
@@ -238,6 +247,8 @@ void inodes_free(struct guest *g);
 NODISCARD int inode_find(struct op *r, uint64_t nodeid, fs_ino *ret);
 /* The same for one that was open at another node; `at` is what the guest says. */
 NODISCARD int inode_adopt(struct op *r, fs_ino ino, const struct location *at);
+/* The same for a file that a node has reported as unlinked there, and which is open here. -ESTALE: it has links. */
+NODISCARD int inode_adopt_unlinked(struct op *r, fs_ino ino);
 /* Records an inode that the reply names as r->name. Takes over a reference (volume_ref). */
 void inode_found(struct op *r, const struct volume_attr *a);
 void inode_moved(struct guest *g, fs_ino ino, const struct location *to);
@@ -264,6 +275,7 @@ GHashTable *links_create_table(void);
 /* With the lock held, both: an open file has had this name; its last handle is closed. */
 void links_remember(struct guest *g, fs_ino ino, const struct location *at);
 void links_forget(struct guest *g, fs_ino ino);
+bool links_is_detached(const struct guest *g, fs_ino ino); /* the same */
 /* False: the next node should not search for this detached file, since the whole mount would wait.
  * A full search has failed already, or it has only readers, which reopen it later. */
 bool links_allow_handover(struct guest *g, fs_ino ino);
@@ -308,6 +320,14 @@ NODISCARD int privilege_may_xattr(struct op *r, bool remove);
 NODISCARD int privilege_may_name(struct op *r, const struct volume_attr *a); /* link, rename */
 /* Before the contents of the request's file change. */
 NODISCARD int privilege_drop(struct op *r);
+
+/* --- parking.c --- */
+
+/* With the lock held: the i-th parked mount. NULL: there are no more. */
+struct guest *parking_guest_at(const struct guests *all, guint i);
+void parking_cancel(struct guests *all, uint64_t key, uint64_t ticket); /* GUEST_UNPARK */
+void parking_tick(struct guests *all, uint64_t now_ns);
+void move_log_loss(const struct guest *g, fs_ino ino, const char *why);
 
 /* --- handles.c --- */
 
@@ -396,6 +416,14 @@ int op_lseek(struct op *r);
 
 int op_leave(struct op *r);
 int op_reopen(struct op *r);
+int op_park(struct op *r);
+int op_fetch(struct op *r);
+int op_confirm(struct op *r);
+int op_resume(struct op *r);
+/* Flushes a handle, and answers with its guest_open_file. False: it has a loss to report, and is not listed. */
+bool handover_list(struct op *r, struct handle *h);
+int handover_flags(uint32_t listed); /* those to open it with */
+NODISCARD int handover_may_reopen(const struct op *r, const struct volume_attr *a, int flags);
 
 int op_lease(struct op *r);
 
@@ -405,9 +433,17 @@ bool locks_held(struct guest *g, fs_ino ino);
 /* Whether it believes that it holds a lock of this file which has ended with the node's session. That lasts until it
  * releases the lock's handle. */
 bool locks_lost(struct guest *g, fs_ino ino);
-/* For a mount that has ended. False: not yet, because its changes could arrive under the locks' next holders. */
+/* For a mount that has ended, both. False: not yet, because its changes could arrive under the locks' next holders. */
+bool locks_may_pass(struct guest *g);
 bool locks_release_all(struct op *r);
 void lockers_free(struct op *r);
+unsigned locks_count_ranges(struct guest *g, fs_ino ino);
+/* Appends the mount's locks of a file (struct range) and their owners (struct moved_owner). */
+void locks_describe(struct guest *g, fs_ino ino, GArray *ret_owners, GArray *ret_ranges);
+/* lock_owners_claim for what locks_describe has given on another node; it sets claim.owners. After an error the
+ * owners' handles must be closed. */
+NODISCARD int locks_adopt(struct guest *g, struct lock_claim claim,
+                          const struct moved_owner *owners);
 /* For FLUSH: releases the locks of the process that closed a descriptor. 0 or an errno. */
 NODISCARD int locks_closed(struct op *r, uint64_t owner);
 /* For RELEASE: releases the locks that belong to the open file. */

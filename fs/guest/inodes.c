@@ -258,6 +258,19 @@ int inode_adopt(struct op *r, fs_ino ino, const struct location *at)
     return 0;
 }
 
+int inode_adopt_unlinked(struct op *r, fs_ino ino)
+{
+    const struct location none = location_of(0, NULL);
+    struct volume_attr a;
+    int rc = volume_getattr(r->volume, ino, &a);
+
+    if (rc || a.nlink > 0)
+        return rc ?: -ESTALE;
+    (void)volume_ref(r->volume, r->since, &a);
+    add(r->guest, &a, &none);
+    return 0;
+}
+
 /* An unlinked file does not record where its last name was. It may have been moved out, written
  * there and then removed. That is impossible if it has not changed, and very unlikely if it was
  * inside a moment ago. */

@@ -132,6 +132,13 @@ static void set_detached(struct guest *g, fs_ino ino, struct detached d)
     pthread_mutex_unlock(&g->all->lock);
 }
 
+bool links_is_detached(const struct guest *g, fs_ino ino)
+{
+    const struct links *l = g_hash_table_lookup(g->links, &ino);
+
+    return l && l->detached.root;
+}
+
 bool links_allow_handover(struct guest *g, fs_ino ino)
 {
     const struct detached d = get_detached(g, ino);

@@ -16,6 +16,7 @@ struct held {
     fs_ino ino;
     uint64_t session;  /* the node's, when the first was granted */
     GArray *ranges;    /* struct range; never empty */
+    GArray *owners;    /* struct moved_owner, without handle: those of the ranges */
     uint64_t aborts;   /* guest.aborts then, or when an unlock last waited for those */
     uint64_t since_ns; /* when the first was granted */
 };
@@ -25,6 +26,7 @@ static void held_destroy(gpointer p)
     struct held *h = p;
 
     g_array_unref(h->ranges);
+    g_array_unref(h->owners);
     g_free(h);
 }
 
@@ -47,14 +49,33 @@ static gboolean is_held_since(gpointer ino, gpointer held, gpointer since_ns)
     return ((const struct held *)held)->since_ns <= *(const uint64_t *)since_ns;
 }
 
-unsigned guests_count_locking(struct guests *all, uint64_t since_ns)
+/* With the lock held. Whether all its locks would move with it. */
+static bool can_park(const struct guest *g)
 {
+    GHashTableIter all;
+    gpointer value;
+    size_t ranges = 0;
+
+    g_hash_table_iter_init(&all, g->held);
+    while (g_hash_table_iter_next(&all, NULL, &value)) {
+        const struct held *h = value;
+        if (links_is_detached(g, h->ino))
+            return false;
+        ranges += h->ranges->len;
+    }
+    return g->parks && g_hash_table_size(g->held) <= PARKED_FILES_MAX &&
+           ranges <= PARKED_RANGES_MAX;
+}
+
+unsigned guests_count_locking(struct guests *all, uint64_t since_ns, bool has_peer)
+{
+    const bool may_move = has_peer && guests_can_park(all);
     unsigned n = 0;
 
     pthread_mutex_lock(&all->lock);
     for (guint i = 0; i < all->mounts->len; i++) {
         const struct guest *g = all->mounts->pdata[i];
-        n += g_hash_table_find(g->held, is_held_since, &since_ns) != NULL;
+        n += g_hash_table_find(g->held, is_held_since, &since_ns) && !(may_move && can_park(g));
     }
     pthread_mutex_unlock(&all->lock);
     return n;
@@ -69,10 +90,39 @@ bool locks_lost(struct guest *g, fs_ino ino)
     return session && session != client_session(g->all->volume->client);
 }
 
-/* An unlock needs no session. */
-static void record_lock(struct guest *g, fs_ino ino, const struct volume_lock *lock,
-                        uint64_t session)
+/* With the lock held, as the next one. */
+static struct held *find_or_add(struct guest *g, fs_ino ino, uint64_t session)
 {
+    struct held *h = g_hash_table_lookup(g->held, &ino);
+
+    if (!h) {
+        h = g_new(struct held, 1);
+        *h = (struct held){.ino = ino,
+                           .session = session,
+                           .ranges = g_array_new(FALSE, FALSE, sizeof(struct range)),
+                           .owners = g_array_new(FALSE, FALSE, sizeof(struct moved_owner)),
+                           .aborts = g->aborts,
+                           .since_ns = clock_mono_ns()};
+        g_hash_table_insert(g->held, &h->ino, h);
+    }
+    return h;
+}
+
+/* Its index, or the number of owners. */
+static guint find_owner(const struct held *h, uint64_t name)
+{
+    guint i = 0;
+
+    while (i < h->owners->len && g_array_index(h->owners, struct moved_owner, i).name != name)
+        i++;
+    return i;
+}
+
+/* number: the kernel's, of the owner. An unlock needs neither that nor a session. */
+static void record_lock(struct guest *g, fs_ino ino, const struct volume_lock *lock,
+                        uint64_t session, uint64_t number)
+{
+    const struct moved_owner owner = {.name = lock->owner, .number = number, .flock = lock->flock};
     const struct range range = {.owner = lock->owner,
                                 .start = lock->start,
                                 .end = lock->end,
@@ -80,14 +130,13 @@ static void record_lock(struct guest *g, fs_ino ino, const struct volume_lock *l
                                 .flock = lock->flock};
 
     pthread_mutex_lock(&g->all->lock);
-    struct held *h = g_hash_table_lookup(g->held, &ino);
-    if (!h) {
-        h = g_new(struct held, 1);
-        *h = (struct held){ino, session, g_array_new(FALSE, FALSE, sizeof(struct range)), g->aborts,
-                           clock_mono_ns()};
-        g_hash_table_insert(g->held, &h->ino, h);
-    }
+    struct held *h = find_or_add(g, ino, session);
     ranges_set(h->ranges, &range, lock->type == F_UNLCK);
+    const guint at = find_owner(h, lock->owner);
+    if (at == h->owners->len && lock->type != F_UNLCK)
+        g_array_append_val(h->owners, owner);
+    else if (at < h->owners->len && !ranges_have_owner(h->ranges, &range))
+        g_array_remove_index_fast(h->owners, at);
     if (h->ranges->len == 0)
         g_hash_table_remove(g->held, &ino);
     pthread_mutex_unlock(&g->all->lock);
@@ -123,7 +172,7 @@ static int change_lock(struct op *r, fs_ino ino, const struct volume_lock *lock,
         await_aborted(r->guest, ino, lock) ?: lock_owners_setlk(r->guest->lockers, ino, lock, wait);
 
     if (rc == 0)
-        record_lock(r->guest, ino, lock, session);
+        record_lock(r->guest, ino, lock, session, lock->flock ? r->in.lk.fh : r->in.lk.owner);
     return rc;
 }
 
@@ -152,7 +201,7 @@ static int release(void *op, fs_ino ino, const struct volume_lock *unlock)
     const int rc =
         await_aborted(g, ino, unlock) ?: lock_owners_setlk(g->lockers, ino, unlock, false);
 
-    record_lock(g, ino, unlock, 0); /* even after a failure, no program relies on the lock */
+    record_lock(g, ino, unlock, 0, 0); /* even after a failure, no program relies on the lock */
     return rc;
 }
 
@@ -161,14 +210,19 @@ void locks_released(struct op *r, const struct handle *h)
     lock_owners_release(r->guest->lockers, h->number, release, r);
 }
 
+bool locks_may_pass(struct guest *g)
+{
+    struct volume *v = g->all->volume;
+
+    return !locks_held(g, 0) ||
+           (data_settle(v, g->binding.ticket, true) == 0 && !(g->aborts && volume_is_in_doubt(v)));
+}
+
 bool locks_release_all(struct op *r)
 {
-    struct guest *g = r->guest;
-
-    if (locks_held(g, 0) && (data_settle(r->volume, g->binding.ticket, true) < 0 ||
-                             (g->aborts && volume_is_in_doubt(r->volume))))
+    if (!locks_may_pass(r->guest))
         return false;
-    lock_owners_release(g->lockers, 0, release, r);
+    lock_owners_release(r->guest->lockers, 0, release, r);
     return true;
 }
 
@@ -176,6 +230,71 @@ void lockers_free(struct op *r)
 {
     lock_owners_destroy(r->guest->lockers);
     g_hash_table_unref(r->guest->held);
+}
+
+/* --- moves to another node ---------------------------------------------------------------------- */
+
+unsigned locks_count_ranges(struct guest *g, fs_ino ino)
+{
+    pthread_mutex_lock(&g->all->lock);
+    const struct held *h = g_hash_table_lookup(g->held, &ino);
+    const unsigned n = h ? h->ranges->len : 0;
+    pthread_mutex_unlock(&g->all->lock);
+    return n;
+}
+
+/* If an owner of a range is left out, the claim fails. */
+void locks_describe(struct guest *g, fs_ino ino, GArray *ret_owners, GArray *ret_ranges)
+{
+    g_autoptr(GArray) lockers = g_array_new(FALSE, FALSE, sizeof(struct moving_owner));
+
+    lock_owners_export(g->lockers, ino, lockers);
+    pthread_mutex_lock(&g->all->lock);
+    const struct held *h = g_hash_table_lookup(g->held, &ino);
+    for (guint i = 0; h && i < lockers->len; i++) {
+        const struct moving_owner *locker = &g_array_index(lockers, struct moving_owner, i);
+        const guint at = find_owner(h, locker->old_name);
+        if (at == h->owners->len || !g_hash_table_contains(g->handles, &locker->handle))
+            continue;
+        struct moved_owner owner = g_array_index(h->owners, struct moved_owner, at);
+        owner.handle = locker->handle;
+        g_array_append_val(ret_owners, owner);
+    }
+    if (h)
+        g_array_append_vals(ret_ranges, h->ranges->data, h->ranges->len);
+    pthread_mutex_unlock(&g->all->lock);
+}
+
+int locks_adopt(struct guest *g, struct lock_claim claim, const struct moved_owner *owners)
+{
+    const uint64_t session = volume_live_session(g->all->volume);
+    g_autofree struct moving_owner *moving = g_new(struct moving_owner, claim.n_owners);
+
+    for (size_t i = 0; i < claim.n_owners; i++)
+        moving[i] =
+            (struct moving_owner){.old_name = owners[i].name,
+                                  .new_name = owner_name(g, owners[i].flock, owners[i].number),
+                                  .handle = owners[i].handle,
+                                  .flock = owners[i].flock};
+    claim.owners = moving;
+    const int rc = lock_owners_claim(g->lockers, &claim);
+    if (rc)
+        return rc;
+    pthread_mutex_lock(&g->all->lock);
+    struct held *h = find_or_add(g, claim.ino, session);
+    for (size_t i = 0; i < claim.n_owners; i++) {
+        struct moved_owner owner = owners[i];
+        owner.name = moving[i].new_name;
+        g_array_append_val(h->owners, owner);
+        for (size_t k = 0; k < claim.n_held; k++) {
+            struct range range = claim.held[k];
+            range.owner = owner.name;
+            if (claim.held[k].owner == owners[i].name)
+                g_array_append_val(h->ranges, range);
+        }
+    }
+    pthread_mutex_unlock(&g->all->lock);
+    return 0;
 }
 
 /* --- waiting ------------------------------------------------------------------------------------ */

@@ -194,6 +194,10 @@ enum guest_opcode {
     GUEST_RESUME,
     /* To the old node, if no next one is found: drops the parked files. In: guest_parking. The reply is empty. */
     GUEST_UNPARK,
+    /* Only from the next node to the old one (move.h). Gives out the state of a parked mount, once. EAGAIN: not yet. */
+    GUEST_FETCH,
+    /* The same, once the next node has the files. Succeeds if the old one has held them until now, and drops them. */
+    GUEST_CONFIRM,
 };
 
 struct guest_bind_in {
@@ -244,6 +248,7 @@ struct guest_open_file {
     uint32_t name_len; /* the length of its name there, which follows */
 };
 
+#define GUEST_PARKED_MS 10000 /* a node keeps parked files for so long */
 struct guest_parking {
     uint64_t ticket; /* random; 0: there was nothing to park */
     uint32_t node;   /* the old one */

@@ -70,6 +70,12 @@ static const struct op_kind own_kinds[] = {
     [GUEST_PROGRESS - GUEST_WATCH] = {0, "", true, OP_NO_INODE, op_progress},
     [GUEST_LEASE - GUEST_WATCH] = {FIXED(lease), "", true, OP_NO_INODE, op_lease},
     [GUEST_RENAMED - GUEST_WATCH] = {FIXED(renamed), "", false, OP_NO_INODE, op_renamed},
+    [GUEST_PARK - GUEST_WATCH] = {FIXED(leave), "", false, OP_NO_INODE, op_park},
+    [GUEST_RESUME - GUEST_WATCH] = {FIXED(parking), "", true, OP_NO_INODE, op_resume},
+    [GUEST_UNPARK - GUEST_WATCH] = {FIXED(parking), "", false, OP_NO_INODE, op_nothing},
+    [GUEST_FETCH - GUEST_WATCH] = {FIXED(move), "", false, OP_FORWARDED | OP_NODES_ONLY, op_fetch},
+    [GUEST_CONFIRM -
+        GUEST_WATCH] = {FIXED(move), "", false, OP_FORWARDED | OP_NODES_ONLY, op_confirm},
 };
 
 static const struct op_kind *find_kind(uint32_t opcode)

@@ -13,7 +13,16 @@ bool drain_has(const struct node *n, uint32_t id)
 
 void drain_tick(struct node *n)
 {
+    bool has_links = false;
+    for (unsigned i = 0; i < n->n_peers; i++)
+        has_links |= n->peers[i]->link != NULL;
+    n->has_links = has_links;
     n->drained = drain_has(n, n->config.id);
+}
+
+bool node_is_alone(const struct node *n)
+{
+    return !n->has_links;
 }
 
 bool node_drained(const struct node *n)
