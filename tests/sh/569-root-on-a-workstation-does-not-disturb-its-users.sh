@@ -1,0 +1,37 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+# Tier: ci. Folders: fs/guest
+# Root is refused in a user's home. That leaves the user's working directory, open files and mounts there as they are.
+. "$(dirname "$0")/lib.sh"
+need_fuse
+[ "$(id -u)" = 0 ] || skip "run as root, to become ordinary users"
+command -v setpriv >/dev/null || skip "no setpriv"
+cluster_start 1
+await_level cluster
+cluster_mount "$T/kv" && mkdir kv/home && install -d -m 700 -o 4001 -g 4001 kv/home/ann || fail "mount"
+mkdir -p kv/home/ann/work/disk && echo text | tee kv/home/ann/notes >kv/home/ann/work/file || fail "fill the home"
+ctl cert add desk --subtree /home --uids 4001-4999 >/dev/null && guest_mount desk || fail "mount a workstation"
+as_ann() { setpriv --reuid=4001 --regid=4001 --clear-groups "$@"; }
+
+tmpfs="$tmpfs $T/desk/ann/work/disk"
+chmod 755 kv/home/ann && mount -t tmpfs disk desk/ann/work/disk && chmod 700 kv/home/ann || fail "mount below the home"
+as_ann sh -c 'exec 3<desk/ann/notes && cd desk/ann/work && echo $$ && exec sleep 600' >pid &
+wait_for 20 [ -s pid ] || fail "ann cannot enter her home"
+ann=$(cat pid)
+kill_at_end "$ann"
+
+for path in notes work work/file; do
+    as_ann stat "desk/ann/$path" >/dev/null || fail "ann cannot see $path"
+    for command in stat cat df ls "chmod 777"; do
+        # shellcheck disable=SC2086
+        expect_fail $command "desk/ann/$path" -- "Permission denied" || exit 1
+    done
+done
+same "$(readlink "/proc/$ann/cwd" "/proc/$ann/fd/3" | xargs)" "$T/desk/ann/work $T/desk/ann/notes" "ann's paths"
+grep -q " $T/desk/ann/work/disk " /proc/self/mounts || fail "the mount below the home is gone"
+
+say "a primary group outside the certificate is logged"
+expect_fail setpriv --reuid=4001 --regid=100 --clear-groups touch desk/ann/new -- "Permission denied" || exit 1
+grep -q "lacks the primary group.* uid=4001 gid=100" n1.log || fail "the node does not name the group"
+kill "$ann"
+chmod 755 kv/home/ann && umount desk/ann/work/disk || fail "umount"
