@@ -326,6 +326,20 @@ struct saved_guest_handle {
     uint32_t pid;
 };
 
+/* May follow the saved_lock_time of a SAVED_GUEST_WRITER. */
+struct saved_opener {
+    uint32_t uid, gid;
+};
+#define SAVED_OPENER_AT (sizeof(struct saved_guest_handle) + sizeof(struct saved_lock_time))
+
+/* NULL: the record has none. */
+static inline struct saved_opener *saved_opener(struct saved_guest_handle *h)
+{
+    return saved_size(h) >= SAVED_OPENER_AT + sizeof(struct saved_opener)
+               ? (void *)((char *)h + SAVED_OPENER_AT)
+               : NULL;
+}
+
 struct saved_count {
     uint64_t ino, count;
 };

@@ -23,6 +23,10 @@ struct thread_past {
     struct thread_lookup file;  /* .. of a link(2), until the LINK comes */
     bool link_refused;          /* its last LINK got ESTALE from us, */
     uint64_t link_call;         /* .. in this call (caller_call.id) */
+    struct thread_refusal { /* a LOOKUP that succeeded only for the kernel's sake; ino 0: none */
+        uint64_t ino, unique;
+        uint32_t uid;
+    } refusal;
 };
 
 struct threads *threads_create(void);

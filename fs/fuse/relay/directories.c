@@ -39,6 +39,8 @@ struct directory {
     uint64_t parent;         /* 0: no name is known */
     char *name;
     uint64_t naming; /* tells this name from the directory's earlier and later ones */
+    bool is_private; /* the node would not show the name to all callers, but did so to this one: */
+    uint32_t uid;
 };
 
 struct directories {
@@ -199,7 +201,7 @@ static void add_renewals(struct lease_request *q, const struct relay_cache *c)
 }
 
 static void take_lease(struct directory *d, uint64_t naming, const struct guest_lease_out *out,
-                       struct lease lease)
+                       struct lease lease, uint32_t uid)
 {
     d->asked = lease;
     if (out->flags & GUEST_LEASED) {
@@ -207,8 +209,11 @@ static void take_lease(struct directory *d, uint64_t naming, const struct guest_
         d->attr = out->attr;
         d->has_acl = out->flags & GUEST_HAS_ACL;
     }
-    if ((out->flags & GUEST_NAME_LEASED) && d->naming == naming)
+    if ((out->flags & GUEST_NAME_LEASED) && d->naming == naming) {
         d->name_lease = lease;
+        d->is_private = out->flags & GUEST_NAME_PRIVATE;
+        d->uid = uid;
+    }
 }
 
 /* *ret: what the node says of this directory. */
@@ -228,7 +233,7 @@ static int ask(struct cache_call *k, const struct directory *first, struct guest
     for (unsigned i = 0; i < q.n; i++) {
         struct directory *d = find(k->cache->directories, q.asked[i].ino);
         if (d)
-            take_lease(d, q.asked[i].naming, &out[i], lease);
+            take_lease(d, q.asked[i].naming, &out[i], lease, k->head.uid);
     }
     *ret = out[0];
     return 0;
@@ -275,7 +280,8 @@ int directories_lookup(struct cache_call *k)
         return pass_lookup(k, name);
     struct fuse_entry_out entry = {.nodeid = d->ino, .attr = d->attr};
     d = use(c->directories, d->ino);
-    if (!lease_holds(c, d->lease) || !lease_holds(c, d->name_lease)) {
+    if (!lease_holds(c, d->lease) || !lease_holds(c, d->name_lease) ||
+        (d->is_private && d->uid != k->head.uid)) {
         if (backoff_passes(&d->lookups))
             return pass_lookup(k, name);
         struct guest_lease_out now;

@@ -61,10 +61,11 @@ struct saved_guest_handle *relay_handle_get(const struct relay_call *c)
     if (h)
         return h;
     const bool opens = guest_opens_file(c->head.opcode);
-    h = saved_prepare(c->u->saved, sizeof(*h) + sizeof(struct saved_lock_time));
+    h = saved_prepare(c->u->saved, SAVED_OPENER_AT + sizeof(struct saved_opener));
     *h = (struct saved_guest_handle){.writer = {.handle = c->handle, .ino = c->ino},
                                      .request = opens ? c->head.unique : 0,
                                      .flags = opens ? (int32_t)c->in.open.flags : O_RDWR};
+    *saved_opener(h) = (struct saved_opener){c->head.uid, c->head.gid};
     saved_commit(h, SAVED_GUEST_WRITER);
     insert(c->u, h);
     if (c->head.opcode == FUSE_TMPFILE)

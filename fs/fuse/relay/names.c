@@ -110,6 +110,46 @@ static void answer_getattr(struct relay_names *n, const struct fuse_in_header *h
         a->nlink = 1;
 }
 
+/* --- names that a node refuses to some callers --- */
+
+bool relay_names_defer_refusal(struct relay_names *n, const struct fuse_in_header *h, fs_ino ino)
+{
+    pthread_mutex_lock(&n->lock);
+    const bool is_held = g_hash_table_contains(n->counts, &ino);
+    pthread_mutex_unlock(&n->lock);
+    if (!is_held || !h->pid)
+        return false;
+    struct thread_past past = threads_get(n->threads, h->pid);
+    past.refusal = (struct thread_refusal){ino, h->unique, h->uid};
+    threads_put(n->threads, &past);
+    return true;
+}
+
+static bool is_part_of_walk(uint32_t opcode)
+{
+    return opcode == FUSE_LOOKUP || opcode == FUSE_GETATTR || opcode == FUSE_GETXATTR ||
+           opcode == FUSE_READLINK;
+}
+
+/* link(2) walks another path in between. unlink(2) and the like name only the parent, for which the node refuses them. */
+bool relay_names_take_refusal(struct relay_names *n, const struct fuse_in_header *h)
+{
+    struct thread_past past = threads_get(n->threads, h->pid);
+
+    if (!past.refusal.ino)
+        return false;
+    const bool links = h->opcode == FUSE_LINK || h->opcode == GUEST_RELINK;
+    const bool has_handle =
+        guest_names_handle(h->opcode) || h->opcode == FUSE_READDIR || h->opcode == FUSE_RELEASEDIR;
+    const bool is_refused = !has_handle && past.refusal.uid == h->uid &&
+                            past.refusal.ino == (links ? linked_by(h) : h->nodeid);
+    if (is_refused || !is_part_of_walk(h->opcode)) {
+        past.refusal.ino = 0;
+        threads_put(n->threads, &past);
+    }
+    return is_refused;
+}
+
 /* --- entries --- */
 
 /* Whether this is the second LOOKUP of a rename(2) whose first one found the same inode. The kernel would take the two
@@ -124,6 +164,8 @@ static bool is_pair(struct relay_names *n, const struct fuse_in_header *h, const
     bool pair = thread_is_second_lookup(&past, &now);
     if (!pair)
         past.first = now;
+    if (past.refusal.ino == now.ino && past.refusal.unique != h->unique)
+        past.refusal.ino = 0;      /* the thread may reach it after all */
     if (S_ISREG(found->attr.mode)) /* link(2) goes on to look up the path of the new name */
         past.file = now;
     threads_put(n->threads, &past);

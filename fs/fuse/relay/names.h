@@ -27,6 +27,17 @@ struct relay_original {
 /* Translates a request for the node. */
 struct relay_original relay_names_request(struct relay_names *n, struct fuse_in_header *h);
 
+/*
+ * A workstation's node refuses a LOOKUP to root, which the kernel lets pass. But when a LOOKUP fails, the kernel drops
+ * the name for all users: getcwd(3) fails in it, and what is mounted below it is detached. So such a LOOKUP succeeds,
+ * and the thread's next request about the inode fails instead. That is the check of its permissions, or the call itself.
+ */
+/* For a translated LOOKUP that has found this inode. False: the LOOKUP itself must fail, as the kernel has no name to lose. */
+NODISCARD bool relay_names_defer_refusal(struct relay_names *n, const struct fuse_in_header *h,
+                                         fs_ino ino);
+/* Whether a translated request is that next one. */
+NODISCARD bool relay_names_take_refusal(struct relay_names *n, const struct fuse_in_header *h);
+
 /* No answer that is translated is longer. */
 #define RELAY_NAMES_ANSWER_MAX                                                                     \
     (sizeof(struct fuse_out_header) + sizeof(struct fuse_entry_out) + sizeof(struct fuse_open_out))

@@ -41,13 +41,20 @@ static int reopen_and_repeat(struct relay_call *c, struct saved_guest_handle *h)
         .handle = c->handle, .ino = h->writer.ino, .flags = (uint32_t)h->flags};
     struct file_handles *file = relay_file_find(c->u, in.ino);
     struct relay_call own CLEANUP(relay_call_finish) = {0};
+    const struct saved_opener *opener = saved_opener(h);
+    struct relay_call as_opener = *c;
     const uint64_t arrivals = c->u->nodes->arrivals;
 
     if (file->reopening) /* read-ahead would start many searches at once */
         return relay_call_pause(c) ? 0 : -ERR_CANCELED;
     h->reopened = true;
     file->reopening = true;
-    int r = relay_call_send_own(c, GUEST_REOPEN, FUSE_ROOT_ID, bytes_of(&in, sizeof(in)), &own);
+    if (opener) { /* a workstation's node checks that user, and not who has inherited the file */
+        as_opener.head.uid = opener->uid;
+        as_opener.head.gid = opener->gid;
+    }
+    int r = relay_call_send_own(&as_opener, GUEST_REOPEN, FUSE_ROOT_ID, bytes_of(&in, sizeof(in)),
+                                &own);
     file = relay_file_find(c->u, in.ino);
     if (file)
         file->reopening = false;

@@ -25,14 +25,18 @@ static bool is_lost_file(struct relay *r, const struct fuse_in_header *h, struct
            relay_files_is_open(r->files, h->nodeid);
 }
 
-/* The lock is held. */
-static void queue_forget(struct relay *r, uint64_t id, uint64_t lookups)
+/* The lock is held, for both. */
+static void queue_inode_forget(struct relay *r, fs_ino ino, uint64_t lookups)
 {
-    const fs_ino ino = relay_names_forget(r->names, id, lookups);
     const struct fuse_forget_one f = {ino, relay_cache_forget(r->cache, ino, lookups)};
 
     if (f.nlookup > 0)
         g_array_append_val(r->forgets, f);
+}
+
+static void queue_forget(struct relay *r, uint64_t id, uint64_t lookups)
+{
+    queue_inode_forget(r, relay_names_forget(r->names, id, lookups), lookups);
 }
 
 static bool pass_answer(struct relay *r, struct fuse_in_header *h, const struct relay_original *was,
@@ -77,6 +81,35 @@ static void name_caller(struct worker *w)
     w->ask.caller = enc_view(&w->caller);
 }
 
+/* For a LOOKUP that the node has refused: replaces the reply if the refusal has to wait (names.h). The request stays
+ * as it is, because a restart may repeat it. */
+static void defer_refusal(struct worker *w, struct buf **reply, struct bytes *answer)
+{
+    struct relay *r = w->relay;
+    struct enc body CLEANUP(enc_finish) = {0};
+    struct buf *other = NULL;
+    struct bytes found = BYTES_NONE;
+
+    (void)enc_room(&body, RELAY_HEAD);
+    enc_raw(&body, w->h, w->h->len);
+    put_le32(body.p + RELAY_HEAD + offsetof(struct fuse_in_header, uid), GUEST_ANY_USER);
+    struct relay_ask a = {
+        .body = body.p, .len = w->h->len, .again = true, .small = true, .cancel = &w->cancel};
+    if (relay_unsynced_ask(r->unsynced, &a, &other, &found) < 0)
+        return;
+    const fs_ino ino = kernel_size_shown(w->h, found).ino;
+    if (ino && relay_names_defer_refusal(r->names, w->h, ino)) {
+        buf_unref(*reply);
+        *reply = TAKE(other);
+        *answer = found;
+    } else if (ino) {
+        pthread_mutex_lock(&r->lock);
+        queue_inode_forget(r, ino, 1);
+        pthread_mutex_unlock(&r->lock);
+    }
+    buf_unref(other);
+}
+
 /* Asks the node and answers the kernel. */
 static void pass_on(struct worker *w)
 {
@@ -88,6 +121,10 @@ static void pass_on(struct worker *w)
     const struct relay_original was = relay_names_request(r->names, w->h);
     struct dirty_pages_request pages;
 
+    if (relay_names_take_refusal(r->names, w->h)) {
+        kernel_refuse(r->device, w->h->unique, EACCES);
+        return;
+    }
     if (!dirty_pages_begin(&pages, w->h))
         return;
     if (w->h->opcode == FUSE_RELEASE && !slot_is_repeated()) /* too high a count does no harm */
@@ -100,6 +137,9 @@ static void pass_on(struct worker *w)
         ((struct fuse_write_in *)(void *)(w->h + 1))->write_flags |= GUEST_WRITE_MAY_BUFFER;
     w->ask.attempt = slot_rename_attempt();
     int err = relay_barrier_ask(w, &reply, &answer);
+    if (err == 0 && w->h->opcode == FUSE_LOOKUP && (r->features & FUSE_POSIX_ACL) &&
+        kernel_answer_fits(w->h, answer) && kernel_error_of(answer) == EACCES)
+        defer_refusal(w, &reply, &answer);
     relay_files_io_end(r->files, &io, w->h, err < 0 ? BYTES_NONE : answer);
 
     if (r->debug)
