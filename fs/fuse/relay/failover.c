@@ -7,8 +7,6 @@
 #include "fs/fuse/relay/failover_impl.h"
 #include "fs/guest/guest.h"
 
-#define SLOW_NS    UINT64_C(1000000000) /* an answer that takes so long is a reason to look */
-#define LOOK_NS    UINT64_C(5000000000) /* without one; the node hears that the mount is there */
 #define REFUSED_NS 1000000000u
 #define FULL_MS    500 /* checks must not crowd out those of the mounts that have a place */
 #define TELL_MS    500
@@ -215,16 +213,21 @@ bool relay_nodes_interrupt(struct relay_nodes *n, uint32_t node, uint64_t unique
 
 /* Does it answer what needs the cluster? One that only lives may be cut off from the others.
  * One whose reads or writes fill the link is not silent, and no other would be quicker. */
+int relay_send_check(struct relay_nodes *n, uint32_t node, struct relay_own *q, struct errmsg *msg)
+{
+    static const struct fuse_getattr_in in = {.getattr_flags = GUEST_WANTS_STATES};
+
+    q->opcode = FUSE_GETATTR;
+    q->in = bytes_of(&in, sizeof(in));
+    q->queues = true;
+    return say_briefly(n, node, q, msg);
+}
+
 int relay_check(struct relay_nodes *n, uint32_t node, unsigned ms, struct client_cancel *cancel,
                 int *ret_error, struct errmsg *msg)
 {
-    const struct fuse_getattr_in in = {.getattr_flags = GUEST_WANTS_STATES};
-    struct relay_own q = {.opcode = FUSE_GETATTR,
-                          .in = bytes_of(&in, sizeof(in)),
-                          .ms = ms,
-                          .queues = true,
-                          .cancel = cancel};
-    int r = say_briefly(n, node, &q, msg);
+    struct relay_own q = {.ms = ms, .cancel = cancel};
+    int r = relay_send_check(n, node, &q, msg);
 
     if (r == -ERR_TIMEOUT) /* else it would go on, and so would those to come */
         relay_nodes_interrupt(n, node, q.unique);
@@ -235,8 +238,7 @@ int relay_check(struct relay_nodes *n, uint32_t node, unsigned ms, struct client
 
 /* --- looking for one --- */
 
-/* moved: with the open files. The lock is held. */
-static void found(struct relay_nodes *n, uint32_t node, bool moved)
+void relay_found(struct relay_nodes *n, uint32_t node, bool moved)
 {
     if (moved && n->left_behind)
         log_event(LOG_WARN,
@@ -294,7 +296,7 @@ int relay_search_for_all(struct relay_nodes *n, struct client_cancel *cancel, in
     pthread_mutex_lock(&n->lock);
     n->searching = false;
     if (r == 0) {
-        found(n, choice.node, has_open_files);
+        relay_found(n, choice.node, has_open_files);
         *ret_error = choice.error;
     }
     n->refused = relay_is_lasting(r) ? r : 0;
@@ -350,79 +352,12 @@ int relay_need_node(struct relay_nodes *n, struct client_cancel *cancel, uint32_
 }
 
 /* Others that wait for its answer hear by themselves that it is gone, or get it. */
-static void leave(struct relay_nodes *n, uint32_t node)
+void relay_drop_node(struct relay_nodes *n, uint32_t node)
 {
     pthread_mutex_lock(&n->lock);
     if (n->node == node)
         n->node = 0;
     pthread_mutex_unlock(&n->lock);
-}
-
-/* A node that is silent for twice as long as one should need is left, if another one works. Then what
- * waits for its answers is told. */
-static int leave_silent(struct relay_nodes *n, uint32_t node, struct errmsg *msg)
-{
-    int error, r = relay_check(n, node, SILENT_MS, NULL, &error, msg);
-    struct relay_choice other = {0};
-
-    if (r == 0 || relay_search(n, node, NULL, &other, NULL) < 0)
-        return r;
-    /* A quorum that was missing may have come back in between. Leaving would lose the open files. */
-    if (relay_check(n, node, SILENT_MS, NULL, &error, NULL) == 0)
-        return 0;
-    pthread_mutex_lock(&n->lock);
-    if (n->node == node || (!n->node && !n->searching && !n->open_files))
-        found(n, other.node, false);
-    for (GList *l = n->under_way.head; l; l = l->next) {
-        struct relay_ask *a = l->data;
-        if (a->node == node) {
-            a->lost = true;
-            client_cancel_fire(a->cancel);
-        }
-    }
-    pthread_mutex_unlock(&n->lock);
-    return 0;
-}
-
-/* Is there a reason to ask the node how it is? The lock is held. */
-static bool look_is_due(const struct relay_nodes *n)
-{
-    uint64_t now = clock_mono_ns();
-    bool due = n->was_silent || now - n->checked_ns > LOOK_NS;
-
-    for (GList *l = n->under_way.head; l && !due; l = l->next) {
-        const struct relay_ask *a = l->data;
-        due = !a->waits && now - a->since_ns > SLOW_NS;
-    }
-    return due;
-}
-
-int relay_nodes_probe(struct relay_nodes *n, unsigned ms, struct errmsg *msg)
-{
-    int error, r;
-
-    pthread_mutex_lock(&n->lock);
-    uint32_t node = n->node;
-    bool was_silent = n->was_silent;
-    if (!node && !n->searching) {
-        r = relay_search_for_all(n, NULL, &error, msg);
-        pthread_mutex_unlock(&n->lock);
-        return r;
-    }
-    bool due = look_is_due(n);
-    pthread_mutex_unlock(&n->lock);
-    if (!node)
-        return errmsg_set(msg, -ERR_UNREACHABLE, "no node answers");
-    if (!due)
-        return 0;
-    r = was_silent ? leave_silent(n, node, msg) : relay_check(n, node, ms, NULL, &error, msg);
-    if (r < 0 && r != -ERR_TIMEOUT)
-        leave(n, node);
-    pthread_mutex_lock(&n->lock);
-    n->was_silent = r == -ERR_TIMEOUT;
-    n->checked_ns = clock_mono_ns();
-    pthread_mutex_unlock(&n->lock);
-    return r;
 }
 
 /* --- requests of the kernel --- */
@@ -474,8 +409,12 @@ int relay_ask_node(struct relay_nodes *n, struct relay_ask *a, uint32_t node, st
     if (!begin(n, a, node))
         return -ERR_BUSY;
     int r = exchange(n, &o, a->body, &status, &reply, &answer, NULL);
+    n->answers += r == 0 && status == 0;
     bool lost = end(n, a);
-    if (r == 0 && status == 0 && a->moved && relay_error_of(answer) == EINTR) {
+    /* The reply of a node that was just given up may have a handle, which the next one does not know. */
+    const bool is_void =
+        (lost && !relay_has_effect(a)) || (a->moved && relay_error_of(answer) == EINTR);
+    if (r == 0 && status == 0 && is_void) {
         buf_unref(reply);
         return -ERR_BUSY;
     }
@@ -495,7 +434,7 @@ int relay_ask_node(struct relay_nodes *n, struct relay_ask *a, uint32_t node, st
     if (r == -ERR_CANCELED && !lost)
         return r;
     if (r < 0 || status != -ERR_BUSY)
-        leave(n, node);
+        relay_drop_node(n, node);
     return r < 0 && o.sent && !a->again ? -ERR_CLOSED : -ERR_BUSY;
 }
 

@@ -31,11 +31,15 @@ typedef void relay_stored_fn(void *ctx, uint64_t handle);
 /* The next node has taken over this handle with its locks. No request has been sent to it yet. */
 typedef void relay_resumed_fn(void *ctx, const struct guest_resumed *resumed);
 
+/* Whether the kernel has a handle that a failover might cost. relay_nodes.lock is held. */
+typedef bool relay_has_handles_fn(void *ctx);
+
 struct relay_nodes {
     struct client *client;
     uint64_t mount;            /* atomic */
     uint64_t asked;            /* atomic: requests of our own */
     _Atomic uint64_t arrivals; /* how often a node was chosen */
+    _Atomic uint64_t answers;  /* that have come for a relay_ask */
     uint32_t named[NODES_MAX]; /* by the configuration, in the order of this mount's searches */
     unsigned n_named;
 
@@ -49,10 +53,14 @@ struct relay_nodes {
     uint64_t refused_ns;
     GQueue under_way;           /* struct relay_ask */
     struct saved_guest *record; /* its generation is atomic */
+    GBytes *open_files;         /* that the last node has handed over, for the next one; or NULL */
+    struct relay_binding binding;
+
+    /* probe.c */
     bool was_silent;
     uint64_t checked_ns;
-    GBytes *open_files; /* that the last node has handed over, for the next one; or NULL */
-    struct relay_binding binding;
+    uint64_t early_ns; /* from then on it may leave early */
+    relay_has_handles_fn *has_handles;
 
     /* handover.c */
     pthread_t watcher;
@@ -64,7 +72,7 @@ struct relay_nodes {
     unsigned left_behind;         /* those of open_files that have not moved */
     relay_stored_fn *stored;      /* or NULL, as is the next */
     relay_resumed_fn *resumed;
-    void *stored_ctx; /* of both */
+    void *stored_ctx; /* of those and has_handles */
 };
 
 /* A request of our own, and its answer. */
@@ -98,6 +106,13 @@ NODISCARD int relay_say(struct relay_nodes *n, uint32_t node, struct relay_own *
 /* Whether the node works and has a place for the mount. *ret_error: as in relay_choice. */
 NODISCARD int relay_check(struct relay_nodes *n, uint32_t node, unsigned ms,
                           struct client_cancel *cancel, int *ret_error, struct errmsg *msg);
+/* The request of relay_check, with q's time-out. The node is not told if that expires. */
+NODISCARD int relay_send_check(struct relay_nodes *n, uint32_t node, struct relay_own *q,
+                               struct errmsg *msg);
+/* With the lock held: the mount uses this node from now on. moved: with the open files. */
+void relay_found(struct relay_nodes *n, uint32_t node, bool moved);
+/* If the mount uses this node, its next request searches. */
+void relay_drop_node(struct relay_nodes *n, uint32_t node);
 /* One round, by one thread for all. The lock is held, but not meanwhile. */
 int relay_search_for_all(struct relay_nodes *n, struct client_cancel *cancel, int *ret_error,
                          struct errmsg *msg);
@@ -118,6 +133,14 @@ static inline int relay_error_of(struct bytes answer)
     if (answer.n >= sizeof(h))
         memcpy(&h, answer.p, sizeof(h));
     return -h.error;
+}
+
+static inline bool relay_has_effect(const struct relay_ask *a)
+{
+    const uint8_t *request = a->body + RELAY_HEAD;
+
+    return guest_has_effect(get_le32(request + offsetof(struct fuse_in_header, opcode)),
+                            request + sizeof(struct fuse_in_header));
 }
 
 static inline bool relay_is_cancelled(const struct client_cancel *cancel)

@@ -6,6 +6,17 @@
 #include "fs/fuse/base/lock_fence.h"
 #include "fs/fuse/base/slots.h"
 
+/* Other directories can be listed through any node. */
+static bool has_handles(void *unsynced)
+{
+    struct relay_unsynced *u = unsynced;
+
+    pthread_mutex_lock(&u->lock);
+    const bool has = g_hash_table_size(u->handles) || g_hash_table_size(u->top_listings);
+    pthread_mutex_unlock(&u->lock);
+    return has;
+}
+
 struct relay_unsynced *relay_unsynced_create(struct relay_nodes *nodes, struct relay_cache *cache,
                                              struct saved *saved)
 {
@@ -21,12 +32,14 @@ struct relay_unsynced *relay_unsynced_create(struct relay_nodes *nodes, struct r
     u->marks = marks_create(saved);
     pthread_mutex_init(&u->lock, NULL);
     relay_handles_init(u);
+    u->top_listings = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
     u->fence = lost_locks_create_fence(u);
     losses_init(&u->losses);
     for (guint i = 0; i < losses->len; i++)
         losses_inherit(&u->losses, losses->pdata[i]);
     nodes->stored = outcome_on_stored;
     nodes->resumed = outcome_on_resumed;
+    nodes->has_handles = has_handles;
     nodes->stored_ctx = u;
     return u;
 }
@@ -37,6 +50,7 @@ void relay_unsynced_destroy(struct relay_unsynced *u)
     u->nodes->resumed = NULL;
     losses_finish(&u->losses);
     lock_fence_destroy(u->fence);
+    g_hash_table_unref(u->top_listings);
     relay_handles_finish(u);
     marks_destroy(u->marks);
     pthread_mutex_destroy(&u->lock);
@@ -425,6 +439,23 @@ static int serve_setlk(struct relay_call *c)
     return check_locks(c);
 }
 
+/* A restart forgets these handles, until their next READDIR. */
+static int serve_top_listing(struct relay_call *c)
+{
+    const bool opens = c->head.opcode == FUSE_OPENDIR;
+    const uint64_t handle = c->in.read.fh;
+
+    if (c->head.opcode == FUSE_RELEASEDIR)
+        g_hash_table_remove(c->u->top_listings, &handle);
+    else if (!opens)
+        g_hash_table_add(c->u->top_listings, g_memdup2(&handle, sizeof(handle)));
+    const int r = relay_call_send(c);
+    const uint8_t *opened = r == 0 && opens ? relay_call_result(c, sizeof(handle)) : NULL;
+    if (opened)
+        g_hash_table_add(c->u->top_listings, g_memdup2(opened, sizeof(handle)));
+    return r;
+}
+
 static int serve(struct relay_call *c)
 {
     switch (c->head.opcode) {
@@ -463,6 +494,10 @@ static int serve(struct relay_call *c)
     case GUEST_RELINK:
     case FUSE_UNLINK:
         return renames_send(c);
+    case FUSE_OPENDIR:
+    case FUSE_READDIR:
+    case FUSE_RELEASEDIR:
+        return c->head.nodeid == FUSE_ROOT_ID ? serve_top_listing(c) : relay_call_send(c);
     default:
         return relay_call_send(c);
     }

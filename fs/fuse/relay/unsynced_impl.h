@@ -45,7 +45,8 @@ struct relay_unsynced {
     GHashTable *files;    /* a set of struct file_handles, by inode */
     GHashTable
         *abandoned; /* those of `handles` with a WRITE that may have taken effect without a reply */
-    struct losses losses; /* whose next fsync fails, even if a write has reported the loss */
+    GHashTable *top_listings; /* the numbers of the handles of the mount's root directory */
+    struct losses losses;     /* whose next fsync fails, even if a write has reported the loss */
     uint64_t clock;  /* counts writes, rewrites, locks, and abandoned requests for their outcome */
     uint64_t polled; /* the clock at the last relay_unsynced_poll */
     unsigned lost_locks;     /* the handles with `lock_lost` */
