@@ -304,6 +304,8 @@ TEST(a_handover_is_not_confirmed_after_the_end_of_the_old_session)
 static void move_to_a_new_mount(void *stops)
 {
     next = quiet_mount();
+    if (!stops) /* or its answer would come in time by chance */
+        deafen(&next);
     holder_move(&holder, next.v);
     if (stops)
         unmount(&old);
@@ -316,6 +318,12 @@ TEST(a_mount_that_registers_just_before_the_question_is_awaited)
     fake_before_write_by(asker.client, asker.v->orphan->keeper.id, move_to_a_new_mount, NULL);
     unlink_it();
     T_EVENTUALLY(has_moved);
+    await_keeper(asker.v); /* the question is written */
+    await_keeper(old.v);
+    for (unsigned i = 0; i < 2; i++) /* the first step has then looked at the answers */
+        await_keeper(asker.v);
+    check_intact();
+    fake_mute(next.client, BYTES_NONE);
     check_and_end();
 }
 
