@@ -347,14 +347,13 @@ static int ask(struct keeper *k, GHashTable *others)
     txn_renew(&t, KEY(key_question(k->session)), enc_view(&e));
     txn_put(&t, KEY(key_asked()), BYTES_NONE);
     int rc = volume_run_under(v, &t, k->session);
-    if (rc == 0)
-        rc = list_members(v, others);
     if (rc) {
         g_hash_table_destroy(others);
         return rc < 0 ? rc : -EIO;
     }
     drop_used(k, NULL);
     k->awaited = others;
+    k->has_relisted = false;
     k->asked_ns = clock_mono_ns();
     return 0;
 }
@@ -434,7 +433,10 @@ static gboolean has_ended(void *session, void *value UNUSED, void *live)
 static int check_answers(struct keeper *k)
 {
     GHashTable *held = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL), *live;
-    int rc = live_sessions(k->v, &live);
+    int rc = k->has_relisted ? 0 : list_members(k->v, k->awaited);
+    k->has_relisted = rc == 0;
+    if (rc == 0)
+        rc = live_sessions(k->v, &live);
     if (rc == 0) {
         g_hash_table_foreach_remove(k->awaited, has_ended, live);
         g_hash_table_destroy(live);

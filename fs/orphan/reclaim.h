@@ -26,6 +26,7 @@ struct keeper {
     GHashTable *answered; /* asker -> its last struct answered; empty when there is no question */
     GArray *asked;        /* fs_ino: of the question under way; empty: none */
     GHashTable *awaited;  /* sessions asked */
+    bool has_relisted;    /* they include those that were registered after the question */
     uint64_t session;     /* that asked */
     uint64_t asked_ns;    /* when */
     uint64_t members_ns;  /* of the last periodic look for mounts that have ended */
