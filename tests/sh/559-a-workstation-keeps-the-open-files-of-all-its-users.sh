@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: fs/guest
-# Files that users of a workstation have opened in closed directories outlast a drain, and readers a failover.
+# The files that the users of a workstation have open in closed directories outlast a drain, and readers a failover.
 . "$(dirname "$0")/lib.sh"
 need_fuse
 [ "$(id -u)" = 0 ] || skip "run as root, to become ordinary users"
@@ -16,7 +16,7 @@ serving() { sed -n 's/.*served by=n\([0-9]\).*/\1/p' desk.log | tail -n 1; }
 # Root uses the descriptors, as sudo would, so no request names the opener.
 mkfifo gate
 python3 -uc '
-import mmap, os
+import fcntl, mmap, os
 def open_as(uid, groups, path):
     os.setgroups(groups), os.setegid(uid), os.seteuid(uid)
     files = os.open(path, os.O_CREAT | os.O_RDWR, 0o600), os.open(path + "-read", os.O_CREAT | os.O_RDWR, 0o600)
@@ -28,7 +28,12 @@ def pause(word):
     print(word)
     open("gate").close()
 files = open_as(4001, [], "desk/ann/f"), open_as(4002, [4500], "desk/team/f")
+fcntl.flock(files[1][0], fcntl.LOCK_EX)
+os.seteuid(4001)
+unnamed = os.open("desk/ann", os.O_TMPFILE | os.O_RDWR, 0o600)
+os.seteuid(0)
 pause("open")
+os.write(unnamed, b"text"), os.close(unnamed)
 for writer, _ in files:
     with mmap.mmap(writer, 4) as pages:
         pages[:3] = b"two"
