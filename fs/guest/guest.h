@@ -8,6 +8,9 @@
  * one_user, each request is checked as the kernel would check that user, without supplementary
  * groups. Otherwise the guest's machine names the caller and has checked the permissions.
  *
+ * A workstation has one_user and ranges. A caller in the range of users is checked under its own uid,
+ * as a member of any groups of the other range, or of none. All others, root included, are that one user.
+ *
  * Unless the guest is privileged, nothing that it creates or changes is setuid, setgid or a device,
  * or has capabilities.
  *
