@@ -47,7 +47,7 @@ allow() { # FOLDER: sets $allowed
     fs/fuse) allowed="cluster/base cluster/activity cluster/client cluster/http cluster/survey cluster/setup $fs_layers fs/saved fs/fuse fs/fuse/relay fs/fuse/kcache fs/fuse/base fs/guest" ;;
     fs/fuse/relay) allowed="cluster/base cluster/client fs/acl fs/saved fs/schema fs/guest fs/fuse/relay fs/fuse/kcache fs/fuse/base" ;;
     fs/fuse/kcache) allowed="cluster/base cluster/activity fs fs/change fs/saved fs/schema fs/fuse/kcache fs/fuse/base" ;;
-    fs/fuse/base) allowed="cluster/base fs/acl fs/lock fs/saved fs/fuse/base" ;;
+    fs/fuse/base) allowed="cluster/base cluster/client fs/acl fs/lock fs/saved fs/fuse/base" ;;
     fs/change) allowed="cluster/base fs/change" ;;
     fs/saved) allowed="cluster/base cluster/client fs/saved" ;;
     fs | fs/*) allowed="cluster/base cluster/client $fs_layers fs/saved" ;;

@@ -1,31 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * daemon.h - what the files of the FUSE daemon share. README.md lists them.
- *
- * A worker thread runs one operation top to bottom. Another worker is started
- * when all are busy, so an operation that waits (no quorum, a lock, `wait`) holds only its own
- * thread; WORKERS_MAX bounds them.
  */
 #pragma once
 
 #define FUSE_USE_VERSION 312
 #include <fuse_lowlevel.h>
 #include <pthread.h>
-#include "cluster/client/withdrawal.h"
-#include "fs/fuse/intake.h"
 #include "fs/fuse/base/caller_privilege.h"
 #include "fs/fuse/base/threads.h"
-#include "fs/fuse/base/interrupt.h"
 #include "fs/fuse/base/unlock_barrier.h"
+#include "fs/fuse/base/workers.h"
 #include "fs/fuse/kcache/kcache.h"
 #include "fs/synth.h"
 #include "fs/volume.h"
 
-#define WORKERS_MAX  1000
-#define WAITING_MAX  600 /* the rest is for what they wait for: an unlock, say */
+#define WAITING_MAX  600 /* of WORKERS_MAX; the rest is for what they wait for: an unlock, say */
 #define WAITING_KEPT 100 /* of these, for users who have few */
 #define WAITING_FEW  25
-#define WORKERS_IDLE 8
 #define MAX_IO       KERNEL_IO_MAX
 /* With so many background requests the kernel stops reading ahead. Each takes twice MAX_IO here. */
 #define READ_AHEADS_MAX 32
@@ -54,13 +46,11 @@ struct daemon {
     struct unlock_barrier *barrier;
     struct threads *threads;
     struct fuse_session *session;
-    struct intake *intake; /* of its device */
     struct synth_overlay overlays[OVERLAYS_MAX];
     unsigned n_overlays; /* the first ones, which have names in real directories */
     struct synth_table *synthetic;
     struct specs *specs;
     struct snapdir *snapdir;
-    struct request_watch *watch;
     struct reporter *reporter; /* NULL: the mount reports no activity */
     uint64_t asked;   /* atomic: requests of the kernel */
     unsigned running; /* atomic: of these, without an answer yet */
@@ -72,41 +62,32 @@ struct lock_fence *lost_locks_create(struct daemon *d); /* after d->lock_owners 
 
 /* --- request.c --- */
 
-/* Starts a thread that watches interrupted requests (base/interrupt.h has the rule). */
-NODISCARD int request_watch_create(struct request_watch **ret);
-void request_watch_destroy(struct request_watch *w);
+/* workers_run with the handlers. A negative errno also if the device has failed. */
+NODISCARD int requests_run(struct daemon *d, bool polls);
 
 /* What an operation may wait for without bound, by its nature: any signal ends it then. */
 enum waiting { WAITS_NOT, WAITS_FOR_LOCK, WAITS_FOR_TEXT /* of a synthetic file */ };
 
 /* One operation in progress, on its worker's stack. */
 struct request {
-    fuse_req_t req;  /* only the worker uses it, even if the watch replies */
-    uint64_t unique; /* the kernel's number for it */
+    fuse_req_t req; /* only the worker uses it, even if the watcher replies */
+    struct worker *worker;
     struct daemon *d;
     struct volume_caller who;
     struct caller_privilege privilege; /* who's source */
     gid_t *groups;                /* who's; freed with the reply */
     struct client_cancel *cancel; /* the worker thread's; NULL: cannot be ended */
-    struct withdrawal withdrawal;
     uint64_t began_ns;
-    uint64_t fired_ns; /* the cancel, by the watch; 0: not yet */
-    enum waiting waits;
-    _Atomic bool attempts; /* as in struct caller_wait */
-    enum request_kind kind;
+    enum waiting waits; /* the pool's lock */
     struct barrier_request barrier;
-    bool left_early; /* a FLUSH that has not waited for its file */
-    struct {
-        struct vnode *file; /* or NULL */
-        uint64_t progress, advanced_ns;
-    } flush;          /* watch lock */
+    bool left_early;       /* a FLUSH that has not waited for its file */
+    struct vnode *flushed; /* or NULL; the pool's lock */
     bool lasts;       /* attributes in the answer may have a timeout (attr_cache_grant) */
     fs_ino dir;       /* .. of LOOKUP: and so may the name in it (dentry_cache_grant) */
     uint64_t node;    /* by which the kernel knows the inode that it asks about (kcache.h) */
     const char *name; /* in that, of the inode in the answer; NULL: it gets none */
     enum attr_reply reply; /* what the kernel does with the attributes in the answer */
     bool apart;       /* that is node_entry.apart */
-    bool interrupted, answered; /* watch lock */
 };
 
 /* Every operation is `struct request r; request_begin(&r, req); ... request_xxx(&r, ...)`: exactly
@@ -136,7 +117,7 @@ NODISCARD bool request_created(struct request *r, const struct volume_attr *a,
 /* FORGET. */
 void request_forget(struct daemon *d, uint64_t node, uint64_t lookups);
 void request_attr(struct request *r, int err, const struct volume_attr *a);
-/* Before a fuse_reply_* of one's own; false: the watch has answered already (EINTR), reply nothing
+/* Before a fuse_reply_* of one's own; false: the watcher has answered already (EINTR), reply nothing
  * and take back what the reply would have given away. */
 NODISCARD bool request_end(struct request *r);
 /* MAX_IO bytes, the calling thread's until its operation ends. */

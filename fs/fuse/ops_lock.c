@@ -176,8 +176,8 @@ static void set_lock(fuse_req_t req, fuse_ino_t ino, const struct fuse_file_info
     lock->pid = request_lock(channel_request())->lk.pid; /* libfuse tells no pid for an flock */
     if (!unlock)
         (void)lock_owners_set(r.d->lock_owners, ino, lock, h->record->number);
-    r.attempts = true;
-    locks_thread_report(&r.attempts);
+    r.worker->attempts = true;
+    locks_thread_report(&r.worker->attempts);
     /* An unlock waits for nobody, so that no signal ends it early. */
     if (!wait || unlock || request_waits(&r, WAITS_FOR_LOCK))
         err = barrier_wait(&r.barrier, &r) ?: lock_owners_setlk(r.d->lock_owners, ino, lock, wait);

@@ -2,63 +2,17 @@
 /*
  * request.c - the frame around each operation: who asks, what may interrupt it, one reply.
  *
- * A thread watches all requests, and ends them as interrupt_judge says.
+ * It is the back end of base/workers.h for a mount that has a volume.
  */
 #include <errno.h>
-#include <malloc.h>
-#include <unistd.h>
-#include "cluster/base/periodic.h"
 #include "fs/core/core.h"
 #include "fs/data/data.h"
-#include "fs/fuse/base/heap_trim.h"
 #include "fs/fuse/base/lock_fence.h"
-#include "fs/fuse/base/slots.h"
 #include "fs/fuse/daemon.h"
+#include "fs/fuse/reporter.h"
 #include "fs/fuse/status/op_stats.h"
 #include "fs/fuse/snapdir/snapdir.h"
 #include "fs/lock/lock.h"
-
-#define LOOK_MS 100
-#define IDLE_MS 1000
-
-struct request_watch {
-    struct periodic thread;
-    pthread_mutex_t lock;
-    GPtrArray *running; /* struct request */
-    struct heap_trim trim;
-};
-
-/* Each worker thread has one cancel; it lives as long as the thread. */
-static pthread_key_t cancel_key;
-static pthread_once_t cancel_once = PTHREAD_ONCE_INIT;
-
-static void cancel_free(void *p)
-{
-    client_cancel_finish(p);
-    g_free(p);
-}
-
-static void cancel_key_make(void)
-{
-    ASSERT(pthread_key_create(&cancel_key, cancel_free) == 0);
-}
-
-static struct client_cancel *thread_cancel(void)
-{
-    (void)pthread_once(&cancel_once, cancel_key_make);
-    struct client_cancel *x = pthread_getspecific(cancel_key);
-
-    if (x)
-        return x;
-    x = g_new0(struct client_cancel, 1);
-    if (client_cancel_init(x) < 0) { /* out of descriptors: this thread's waits cannot be ended */
-        g_free(x);
-        return NULL;
-    }
-    (void)pthread_setspecific(cancel_key, x);
-    volume_thread_cancel(x);
-    return x;
-}
 
 void *request_buffer(void)
 {
@@ -79,135 +33,88 @@ void *request_buffer(void)
     return p;
 }
 
-/* The lock is held, as in the next two. */
-static uint64_t stalled_ns(struct request *r, uint64_t now)
+static void serve(struct worker *w)
 {
-    const uint64_t progress = r->flush.file ? r->flush.file->progress : 0;
+    const struct daemon *d = w->pool->ctx;
 
-    if (progress != r->flush.progress)
-        r->flush.advanced_ns = now;
-    r->flush.progress = progress;
-    return now - r->flush.advanced_ns;
-}
-
-static enum verdict judge(struct request *r, uint64_t now)
-{
-    const struct caller_wait wait = {.pid = (pid_t)r->who.pid,
-                                     .kind = r->kind,
-                                     .ns = now - r->began_ns,
-                                     .stalled_ns = stalled_ns(r, now),
-                                     .unbounded = r->waits != WAITS_NOT,
-                                     .attempts = r->attempts,
-                                     .interrupted = r->interrupted,
-                                     .unread = r->d->watch->running->len >= WORKERS_MAX,
-                                     .crowded = r->d->watch->running->len >= WORKERS_MAX / 5 * 4,
-                                     .unmounting = fuse_session_exited(r->d->session)};
-
-    return interrupt_judge(&wait);
+    reporter_count_call(d->reporter, w->h);
+    slot_await_unlocks();
+    channel_serve(d, w->h, w->h->len);
 }
 
 /* Not through libfuse, which would free r->req while the worker still uses it. */
 static void reply_early(const struct request *r)
 {
-    const struct fuse_out_header out = {.len = sizeof(out), .error = -EINTR, .unique = r->unique};
-
-    (void)!write(fuse_session_fd(r->d->session), &out, sizeof(out));
+    (void)slots_reply(r->d->slots, r->worker->h->unique, EINTR);
 }
 
-static void look_at(struct request *r)
+static void look_at(struct worker *w)
 {
-    if (r->answered)
+    const struct request *r = w->request;
+
+    if (w->answered)
         return;
+    worker_note_progress(w, r->flushed ? r->flushed->progress : 0);
+    const enum verdict verdict = worker_judge(w);
     const uint64_t now = clock_mono_ns();
-    const enum verdict verdict = judge(r, now);
-    if (verdict >= VERDICT_ABORT && !r->fired_ns && r->kind != REQUEST_READS && r->waits == WAITS_NOT)
-        barrier_note_abandoned(r->d->barrier, r->who.pid);
-    if (verdict == VERDICT_WITHDRAW)
-        withdrawal_try(&r->withdrawal);
-    if (verdict == VERDICT_ABORT && !r->fired_ns) {
-        r->fired_ns = now;
-        withdrawal_force(&r->withdrawal);
-        if (r->flush.file)
-            interrupt_log_file((pid_t)r->who.pid, r->flush.file->ino);
+    if (verdict == VERDICT_ABORT && !w->aborted_ns) {
+        w->aborted_ns = now;
+        withdrawal_force(&w->withdrawal);
+        if (r->flushed)
+            interrupt_log_file((pid_t)w->h->pid, r->flushed->ino);
     }
-    if (verdict == VERDICT_LEAVE || (r->fired_ns && now - r->fired_ns > INTERRUPT_PATIENCE_NS)) {
-        r->answered = true;
+    if (verdict == VERDICT_LEAVE || (w->aborted_ns && now - w->aborted_ns > INTERRUPT_PATIENCE_NS)) {
+        w->answered = true;
         mtime_mask_forbid(r->d->kcache, r->node); /* the request may still take effect */
         reply_early(r);
     }
 }
 
-static unsigned look_at_all(void *watch)
+static bool may_have_dirty_pages(void *kcache, uint64_t ino)
 {
-    struct request_watch *w = watch;
-    bool interrupted = false;
-
-    pthread_mutex_lock(&w->lock);
-    for (guint i = 0; i < w->running->len; i++) {
-        struct request *r = w->running->pdata[i];
-        interrupted |= r->interrupted || r->fired_ns;
-        look_at(r);
-    }
-    const bool trims = heap_trim_is_due(&w->trim, w->running->len, clock_mono_ns());
-    pthread_mutex_unlock(&w->lock);
-    if (trims)
-        (void)malloc_trim(0);
-    return interrupt_sweep() ? LEAVING_MS : interrupted ? LOOK_MS : IDLE_MS;
+    return page_cache_may_be_dirty(kcache, ino);
 }
 
-int request_watch_create(struct request_watch **ret)
+int requests_run(struct daemon *d, bool polls)
 {
-    struct request_watch *w = g_new0(struct request_watch, 1);
+    static const struct back_end back_end = {.serve = serve, .look = look_at, .look_ms = 100};
+    struct workers pool = {.back_end = &back_end,
+                           .ctx = d,
+                           .session = d->session,
+                           .slots = d->slots,
+                           .barrier = d->barrier,
+                           .max = WORKERS_MAX,
+                           .polls = polls};
 
-    pthread_mutex_init(&w->lock, NULL);
-    w->running = g_ptr_array_new();
-    if (periodic_start(&w->thread, look_at_all, w, IDLE_MS) < 0) {
-        request_watch_destroy(w);
-        return -EAGAIN;
-    }
-    *ret = w;
-    return 0;
-}
-
-void request_watch_destroy(struct request_watch *w)
-{
-    if (!w)
-        return;
-    periodic_stop(&w->thread);
-    g_ptr_array_unref(w->running);
-    pthread_mutex_destroy(&w->lock);
-    g_free(w);
-}
-
-/* Called by libfuse on the thread that read the INTERRUPT. request_end waits for that. */
-static void on_interrupt(fuse_req_t req UNUSED, void *request)
-{
-    struct request *r = request;
-    struct request_watch *w = r->d->watch;
-
-    pthread_mutex_lock(&w->lock);
-    r->interrupted = true;
-    pthread_mutex_unlock(&w->lock);
-    periodic_wake(&w->thread);
+    dirty_pages_attach(d->session, may_have_dirty_pages, d->kcache, true);
+    const int err = workers_run(&pool);
+    dirty_pages_detach();
+    return err ? err : pool.error;
 }
 
 void request_begin(struct request *r, fuse_req_t req)
 {
-    const struct fuse_ctx *ctx = fuse_req_ctx(req);
+    struct worker *w = worker_self();
 
     r->req = req;
-    r->unique = slot_unique();
+    r->worker = w;
     r->d = daemon_of(req);
     __atomic_add_fetch(&r->d->asked, 1, __ATOMIC_RELAXED);
     __atomic_add_fetch(&r->d->running, 1, __ATOMIC_RELAXED);
     r->waits = WAITS_NOT;
-    r->attempts = false;
+    r->flushed = NULL;
     r->groups = NULL;
     r->node = channel_nodes().node;
     r->name = NULL;
     r->apart = false;
     r->reply = REPLY_OTHER;
-    r->lasts = r->interrupted = r->answered = r->left_early = false;
+    r->lasts = r->left_early = false;
+    barrier_begin(r->d->barrier, &r->barrier, channel_request(), slot_kind());
+    worker_watch(w, r);
+    r->began_ns = w->began_ns;
+    r->cancel = w->withdrawal.cancel;
+    volume_thread_cancel(r->cancel);
+    const struct fuse_ctx *ctx = fuse_req_ctx(req);
     r->who = (struct volume_caller){.uid = ctx->uid,
                                     .gid = ctx->gid,
                                     .pid = (uint32_t)ctx->pid,
@@ -217,19 +124,7 @@ void request_begin(struct request *r, fuse_req_t req)
     caller_privilege_init(&r->privilege, ctx->pid, ctx->uid);
     r->who.granted = channel_fsetid() == FSETID_GRANTED ? CAP_BIT(CAP_FSETID) : 0;
     r->who.refused = channel_fsetid() == FSETID_REFUSED ? CAP_BIT(CAP_FSETID) : 0;
-    r->cancel = thread_cancel();
-    r->began_ns = clock_mono_ns();
-    r->fired_ns = 0;
-    r->kind = slot_kind();
-    r->flush = (__typeof__(r->flush)){.advanced_ns = r->began_ns};
-    barrier_begin(r->d->barrier, &r->barrier, channel_request(), r->kind);
-    withdrawal_init(&r->withdrawal, r->cancel);
-    pthread_mutex_lock(&r->d->watch->lock);
-    g_ptr_array_add(r->d->watch->running, r);
-    heap_trim_note(&r->d->watch->trim, r->d->watch->running->len);
-    pthread_mutex_unlock(&r->d->watch->lock);
-    fuse_req_interrupt_func(req, on_interrupt, r);
-    if (r->kind == REQUEST_FLUSHES)
+    if (w->kind == REQUEST_FLUSHES)
         lock_fence_observe(r->d->fence, channel_request(), channel_request() + 1, 0);
 }
 
@@ -273,19 +168,21 @@ void request_identify(struct request *r)
 /* Places are few, so a user who has taken many for one kind leaves the last ones to others. */
 bool request_waits(struct request *r, enum waiting what)
 {
-    struct request_watch *w = r->d->watch;
+    struct workers *pool = r->worker->pool;
     unsigned all = 0, mine = 0;
 
     request_identify(r);
-    pthread_mutex_lock(&w->lock);
-    for (guint i = 0; i < w->running->len; i++) {
-        const struct request *other = w->running->pdata[i];
-        all += other->waits != WAITS_NOT;
-        mine += other->waits == what && other->who.uid == r->who.uid;
+    pthread_mutex_lock(&pool->lock);
+    for (const GList *l = pool->busy.head; l; l = l->next) {
+        const struct worker *w = l->data;
+        const struct request *other = w->request;
+        all += w->unbounded;
+        mine += w->unbounded && other->waits == what && other->who.uid == r->who.uid;
     }
     if (all < WAITING_MAX - WAITING_KEPT || (all < WAITING_MAX && mine < WAITING_FEW))
         r->waits = what;
-    pthread_mutex_unlock(&w->lock);
+    r->worker->unbounded = r->waits != WAITS_NOT;
+    pthread_mutex_unlock(&pool->lock);
     return r->waits != WAITS_NOT;
 }
 
@@ -322,36 +219,30 @@ struct volume_caller request_submitter(struct request *r)
 
 struct vnode *request_flushes(struct request *r, struct vnode *file)
 {
-    pthread_mutex_lock(&r->d->watch->lock);
-    struct vnode *previous = r->flush.file;
-    r->flush.file = file;
+    pthread_mutex_lock(&r->worker->pool->lock);
+    struct vnode *previous = r->flushed;
+    r->flushed = file;
     if (previous)
-        r->flush.advanced_ns = clock_mono_ns();
-    pthread_mutex_unlock(&r->d->watch->lock);
+        r->worker->advanced_ns = clock_mono_ns();
+    pthread_mutex_unlock(&r->worker->pool->lock);
     return previous;
 }
 
-/* Once the request is off the list, the watch leaves it alone, and this thread's cancel is its own again. */
 bool request_end(struct request *r)
 {
-    struct request_watch *w = r->d->watch;
+    struct worker *w = r->worker;
 
     (void)volume_thread_pin(NULL);
     __atomic_sub_fetch(&r->d->running, 1, __ATOMIC_RELAXED);
-    pthread_mutex_lock(&w->lock);
-    const bool answered = r->answered;
-    (void)g_ptr_array_remove_fast(w->running, r);
-    pthread_mutex_unlock(&w->lock);
-    fuse_req_interrupt_func(r->req, NULL, NULL);
-    if (answered) {
+    worker_unwatch(w);
+    if (w->answered) {
         mtime_mask_forbid(r->d->kcache, r->node); /* the file may have been opened since the reply */
         fuse_reply_none(r->req);
     }
-    barrier_end(&r->barrier, r->fired_ns || r->left_early);
-    withdrawal_finish(&r->withdrawal);
+    barrier_end(&r->barrier, w->aborted_ns || r->left_early);
     g_free(r->groups);
     op_stats_end();
-    return !answered;
+    return !w->answered;
 }
 
 void request_error(struct request *r, int err)

@@ -393,12 +393,10 @@ static void stop(struct server *s)
         fuse_session_destroy(d->session);
     ipc_say(SERVER_SOCKET, IPC_UNMOUNT, "");
     handles_close_all();
-    intake_destroy(d->intake);
     metrics_stop(s->metrics);
     outage_log_destroy(s->outage_log);
     reporter_destroy(d->reporter);
     relay_destroy(s->relay);
-    request_watch_destroy(d->watch);
     jobs_overlay_destroy(s->jobs);
     barrier_stop(d->barrier);
     if (d->volume)

@@ -16,7 +16,6 @@
 #include "fs/fuse/status/metrics.h"
 #include "fs/fuse/status/outage_log.h"
 #include "fs/fuse/status/status_dir.h"
-#include "fs/fuse/workers.h"
 #include "fs/lock/lock.h"
 #include "mr/jobs/jobs.h"
 
@@ -155,8 +154,7 @@ int server_create_tables(struct server *s)
     lock_owners_restore(d->lock_owners, d->saved);
     d->barrier = locks_create_barrier(d->volume);
     d->specs = specs_create(d->saved);
-    const int no = synth_table_create(d, &d->synthetic);
-    return err_from_errno(no < 0 ? -no : -request_watch_create(&d->watch));
+    return err_from_errno(-synth_table_create(d, &d->synthetic));
 }
 
 static int adopt_session(const struct daemon *d)
@@ -236,10 +234,8 @@ static int greet(struct server *s, struct errmsg *msg)
 static int prepare(struct server *s, struct errmsg *msg)
 {
     struct daemon *d = &s->daemon;
-    const int device = fuse_session_fd(d->session);
 
-    if (intake_create(device, !s->options.sleeps, &d->intake) < 0 ||
-        kcache_attach(d->kcache, d->volume, device) < 0)
+    if (kcache_attach(d->kcache, d->volume, fuse_session_fd(d->session)) < 0)
         return errmsg_set(msg, -ERR_IO, "out of file descriptors");
     attr_cache_publish(d->kcache, &s->record->cached_until_ns);
     handles_restore(d);
@@ -254,7 +250,7 @@ static int prepare(struct server *s, struct errmsg *msg)
 
 static int run(struct server *s)
 {
-    return err_from_errno(-workers_run(&s->daemon));
+    return err_from_errno(-requests_run(&s->daemon, !s->options.sleeps));
 }
 
 /* --- before an upgrade --- */

@@ -26,16 +26,18 @@ EXPORTED void fuse_session_process_buf(struct fuse_session *se, const struct fus
     REAL(fuse_session_process_buf)(se, buf);
 }
 
-EXPORTED void fuse_req_interrupt_func(fuse_req_t req, fuse_interrupt_func_t func, void *data)
+/* request_begin calls it once the request is watched. */
+EXPORTED const struct fuse_ctx *fuse_req_ctx(fuse_req_t req)
 {
     char path[PATH_MAX];
+    const struct fuse_ctx *ctx = REAL(fuse_req_ctx)(req);
 
-    REAL(fuse_req_interrupt_func)(req, func, data);
     (void)snprintf(path, sizeof(path), "%s.%u", getenv("RAFTFS_STALL") ?: "", current.opcode);
-    const int fd = func ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
-        return;
-    if (unlink(path) < 0 || flock(fd, LOCK_SH) < 0 || fuse_req_ctx(req)->pid != (pid_t)current.pid)
+        return ctx;
+    if (unlink(path) < 0 || flock(fd, LOCK_SH) < 0 || ctx->pid != (pid_t)current.pid)
         abort();
     (void)close(fd);
+    return ctx;
 }

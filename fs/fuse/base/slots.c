@@ -141,7 +141,7 @@ static bool is_repeatable(const struct fuse_in_header *h)
     }
 }
 
-static int reply(const struct slots *s, uint64_t unique, int error)
+int slots_reply(const struct slots *s, uint64_t unique, int error)
 {
     const struct fuse_out_header out = {.len = sizeof(out), .error = -error, .unique = unique};
 
@@ -151,7 +151,7 @@ static int reply(const struct slots *s, uint64_t unique, int error)
 /* Replies to its INTERRUPT with "again". If there was one, the kernel therefore sends it once more. */
 static bool is_answered(const struct slots *s, const struct fuse_in_header *h)
 {
-    return reply(s, h->unique | 1, EAGAIN) == -ENOENT;
+    return slots_reply(s, h->unique | 1, EAGAIN) == -ENOENT;
 }
 
 /* --- slots and buffers --- */
@@ -257,7 +257,7 @@ struct fuse_in_header *slot_start(struct slot *slot)
     pthread_mutex_unlock(&s->lock);
     current = slot;
     if (!is_known(h)) {
-        (void)reply(s, h->unique, ENOSYS);
+        (void)slots_reply(s, h->unique, ENOSYS);
         return NULL;
     }
     const bool is_fatal = slot->record->crashes >= CRASHES_MAX;
@@ -267,7 +267,7 @@ struct fuse_in_header *slot_start(struct slot *slot)
     const struct rename_attempt *attempt = attempt_of(slot->record);
     const bool has_outcome = attempt && rename_attempt_may_have_effect(attempt);
     if (is_fatal || (slot->repeated && !is_repeatable(h) && !has_outcome)) {
-        (void)reply(s, h->unique, EIO);
+        (void)slots_reply(s, h->unique, EIO);
         return NULL;
     }
     return h->opcode == FUSE_WRITE ? h : (void *)slot->copy;
@@ -493,7 +493,7 @@ void slots_stand_by(struct slots *s, uint64_t waited_ns)
         slot->record->owes_unlock = h->opcode == FUSE_FLUSH;
         if (h->opcode == FUSE_FLUSH) /* it is not known yet which files have unstored writes */
             interrupt_log_file((pid_t)h->pid, h->nodeid);
-        (void)reply(s, h->unique, error);
+        (void)slots_reply(s, h->unique, error);
         g_queue_unlink(&s->queued, l);
         if (slot->record->owes_unlock)
             queue_overdue(s, slot);

@@ -36,6 +36,8 @@ const GPtrArray *slots_receipts(const struct slots *s);
 
 /* The next request, inherited ones first. 0, or the negative errno of read(2); it blocks if the device does. */
 NODISCARD int slots_read(struct slots *s, struct slot **ret);
+/* A reply without a body: 0 or an errno. -ENOENT: nobody waits for it any more. */
+int slots_reply(const struct slots *s, uint64_t unique, int error);
 /* Before it has any effect. Waits during a pause. The caller may change the request, and SLOT_HEADROOM bytes
  * before it, until slot_end. NULL: it has got its reply, ENOSYS if it is unknown or EIO if it must not be repeated. */
 struct fuse_in_header *slot_start(struct slot *slot);

@@ -2,10 +2,8 @@
 /*
  * relay.h - a guest's mount: what the kernel asks goes to a node, and the answer back.
  *
- * The certificate of a guest opens files, not keys, so there is no volume here. A thread reads a
- * request from /dev/fuse, waits for the node (failover.h) and writes its answer. There are always
- * threads left to read, up to RELAY_THREADS. When all are waiting, the requests of programs that
- * got a terminating signal are aborted, as on other mounts (request.c).
+ * The certificate of a guest opens files, not keys, so there is no volume here. A worker
+ * (base/workers.h) reads a request, waits for the node (failover.h) and writes its answer.
  *
  * The relay answers INIT by itself. The node lets the kernel cache no names and no attributes.
  *
@@ -15,8 +13,6 @@
 #pragma once
 
 #include "cluster/client/client.h"
-
-#define RELAY_THREADS 1000 /* fewer if descriptors are short */
 
 struct relay;
 struct evictor;

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include "fs/fuse/base/caller_process.h"
+#include "fs/fuse/base/held_locks.h"
 #include "fs/fuse/relay/kernel.h"
 #include "fs/fuse/relay/privilege.h"
 #include "fs/fuse/relay/relay_impl.h"
@@ -72,33 +73,32 @@ static bool pass_answer(struct relay *r, struct fuse_in_header *h, const struct 
 }
 
 /* The node reports who makes the load, and only this machine knows the process. */
-static void name_caller(struct worker *w)
+static void name_caller(struct relay_request *q)
 {
-    const struct caller_process process = caller_process(w->h->pid, w->h->opcode);
-    enc_reset(&w->caller);
-    enc_u32(&w->caller, process.pid);
-    enc_bytes(&w->caller, bytes_str(process.command));
-    w->ask.caller = enc_view(&w->caller);
+    const struct caller_process process = caller_process(q->h->pid, q->h->opcode);
+    enc_u32(&q->caller, process.pid);
+    enc_bytes(&q->caller, bytes_str(process.command));
+    q->ask.caller = enc_view(&q->caller);
 }
 
 /* For a LOOKUP that the node has refused: replaces the reply if the refusal has to wait (names.h). The request stays
  * as it is, because a restart may repeat it. */
-static void defer_refusal(struct worker *w, struct buf **reply, struct bytes *answer)
+static void defer_refusal(struct relay_request *q, struct buf **reply, struct bytes *answer)
 {
-    struct relay *r = w->relay;
+    struct relay *r = q->relay;
     struct enc body CLEANUP(enc_finish) = {0};
     struct buf *other = NULL;
     struct bytes found = BYTES_NONE;
 
     (void)enc_room(&body, RELAY_HEAD);
-    enc_raw(&body, w->h, w->h->len);
+    enc_raw(&body, q->h, q->h->len);
     put_le32(body.p + RELAY_HEAD + offsetof(struct fuse_in_header, uid), GUEST_ANY_USER);
     struct relay_ask a = {
-        .body = body.p, .len = w->h->len, .again = true, .small = true, .cancel = &w->cancel};
+        .body = body.p, .len = q->h->len, .again = true, .small = true, .cancel = q->ask.cancel};
     if (relay_unsynced_ask(r->unsynced, &a, &other, &found) < 0)
         return;
-    const fs_ino ino = kernel_size_shown(w->h, found).ino;
-    if (ino && relay_names_defer_refusal(r->names, w->h, ino)) {
+    const fs_ino ino = kernel_size_shown(q->h, found).ino;
+    if (ino && relay_names_defer_refusal(r->names, q->h, ino)) {
         buf_unref(*reply);
         *reply = TAKE(other);
         *answer = found;
@@ -111,47 +111,47 @@ static void defer_refusal(struct worker *w, struct buf **reply, struct bytes *an
 }
 
 /* Asks the node and answers the kernel. */
-static void pass_on(struct worker *w)
+static void pass_on(struct relay_request *q)
 {
-    struct relay *r = w->relay;
+    struct relay *r = q->relay;
     struct buf *reply = NULL;
     struct bytes answer = BYTES_NONE;
     struct relay_io io;
-    const struct fuse_read_in *read = (const void *)(w->h + 1);
-    const struct relay_original was = relay_names_request(r->names, w->h);
+    const struct fuse_read_in *read = (const void *)(q->h + 1);
+    const struct relay_original was = relay_names_request(r->names, q->h);
     struct dirty_pages_request pages;
 
-    if (relay_names_take_refusal(r->names, w->h)) {
-        kernel_refuse(r->device, w->h->unique, EACCES);
+    if (relay_names_take_refusal(r->names, q->h)) {
+        kernel_refuse(r->device, q->h->unique, EACCES);
         return;
     }
-    if (!dirty_pages_begin(&pages, w->h))
+    if (!dirty_pages_begin(&pages, q->h))
         return;
-    if (w->h->opcode == FUSE_RELEASE && !slot_is_repeated()) /* too high a count does no harm */
-        relay_files_closed(r->files, w->h->nodeid);
+    if (q->h->opcode == FUSE_RELEASE && !slot_is_repeated()) /* too high a count does no harm */
+        relay_files_closed(r->files, q->h->nodeid);
     struct read_order *order =
-        kernel_fills_cache(w->h) ? relay_files_read_begin(r->files, w->h->nodeid) : NULL;
-    relay_files_io_begin(r->files, &io, w->h);
-    kernel_encode(w->h);
-    if (w->h->opcode == FUSE_WRITE && dirty_pages_may_buffer(w->h->nodeid))
-        ((struct fuse_write_in *)(void *)(w->h + 1))->write_flags |= GUEST_WRITE_MAY_BUFFER;
-    w->ask.attempt = slot_rename_attempt();
-    int err = relay_barrier_ask(w, &reply, &answer);
-    if (err == 0 && w->h->opcode == FUSE_LOOKUP && (r->features & FUSE_POSIX_ACL) &&
-        kernel_answer_fits(w->h, answer) && kernel_error_of(answer) == EACCES)
-        defer_refusal(w, &reply, &answer);
-    relay_files_io_end(r->files, &io, w->h, err < 0 ? BYTES_NONE : answer);
+        kernel_fills_cache(q->h) ? relay_files_read_begin(r->files, q->h->nodeid) : NULL;
+    relay_files_io_begin(r->files, &io, q->h);
+    kernel_encode(q->h);
+    if (q->h->opcode == FUSE_WRITE && dirty_pages_may_buffer(q->h->nodeid))
+        ((struct fuse_write_in *)(void *)(q->h + 1))->write_flags |= GUEST_WRITE_MAY_BUFFER;
+    q->ask.attempt = slot_rename_attempt();
+    int err = relay_barrier_ask(q, &reply, &answer);
+    if (err == 0 && q->h->opcode == FUSE_LOOKUP && (r->features & FUSE_POSIX_ACL) &&
+        kernel_answer_fits(q->h, answer) && kernel_error_of(answer) == EACCES)
+        defer_refusal(q, &reply, &answer);
+    relay_files_io_end(r->files, &io, q->h, err < 0 ? BYTES_NONE : answer);
 
     if (r->debug)
-        (void)fprintf(stderr, "opcode %u of inode %llu: %s, %zu bytes\n", w->h->opcode,
-                      (unsigned long long)w->h->nodeid, err ? err_text(err) : "answered", answer.n);
+        (void)fprintf(stderr, "opcode %u of inode %llu: %s, %zu bytes\n", q->h->opcode,
+                      (unsigned long long)q->h->nodeid, err ? err_text(err) : "answered", answer.n);
     if (order && answer.n == sizeof(struct fuse_out_header) &&
-        relay_files_is_behind_end(r->files, w->h->nodeid, read->offset, &w->cancel))
-        read_order_yield(TAKE(order), w->began_ns);
+        relay_files_is_behind_end(r->files, q->h->nodeid, read->offset, q->ask.cancel))
+        read_order_yield(TAKE(order), q->worker->began_ns);
     if (err < 0)
-        kernel_refuse(r->device, w->h->unique, errno_of(err));
-    else if (!pass_answer(r, w->h, &was, answer))
-        kernel_refuse(r->device, w->h->unique, EIO);
+        kernel_refuse(r->device, q->h->unique, errno_of(err));
+    else if (!pass_answer(r, q->h, &was, answer))
+        kernel_refuse(r->device, q->h->unique, EIO);
     if (order)
         read_order_end(order, err == 0 && answer.n < sizeof(struct fuse_out_header) + read->size);
     dirty_pages_end(&pages);
@@ -185,96 +185,114 @@ void relay_send_forgets(struct relay *r)
     pthread_mutex_lock(&r->lock);
 }
 
-static void take_forgets(struct worker *w)
+static void take_forgets(struct relay_request *q)
 {
-    struct relay *r = w->relay;
-    const struct fuse_batch_forget_in *in = (const void *)(w->h + 1);
-    const struct fuse_forget_in *one = (const void *)(w->h + 1);
+    struct relay *r = q->relay;
+    const struct fuse_batch_forget_in *in = (const void *)(q->h + 1);
+    const struct fuse_forget_in *one = (const void *)(q->h + 1);
 
     pthread_mutex_lock(&r->lock);
-    if (w->h->opcode == FUSE_BATCH_FORGET) {
+    if (q->h->opcode == FUSE_BATCH_FORGET) {
         const struct fuse_forget_one *each = (const void *)(in + 1);
         for (uint32_t i = 0; i < in->count; i++)
             queue_forget(r, each[i].nodeid, each[i].nlookup);
     } else {
-        queue_forget(r, w->h->nodeid, one->nlookup);
+        queue_forget(r, q->h->nodeid, one->nlookup);
     }
     if (r->forgets->len >= FORGETS_MAX)
         relay_send_forgets(r);
     pthread_mutex_unlock(&r->lock);
 }
 
-/* --- INTERRUPT --- */
-
-static void take_interrupt(struct worker *w)
-{
-    struct relay *r = w->relay;
-    uint64_t unique = ((const struct fuse_interrupt_in *)(const void *)(w->h + 1))->unique;
-    bool found = false;
-
-    pthread_mutex_lock(&r->lock);
-    for (GList *l = r->threads.head; l; l = l->next) {
-        struct worker *other = l->data;
-        if (other != w && other->busy && other->h->unique == unique)
-            found = other->interrupted = true;
-    }
-    pthread_cond_broadcast(&r->changed);
-    pthread_mutex_unlock(&r->lock);
-    if (!found) /* its thread has just read it: the kernel says it again, unless it was answered */
-        kernel_refuse(r->device, w->h->unique, EAGAIN);
-}
-
 /* --- any request --- */
 
 /* Returns an errno, or 0. */
-static int run_command(struct worker *w)
+static int run_command(struct relay_request *q)
 {
-    const size_t at = sizeof(*w->h) + FUSE_COMPAT_SETXATTR_IN_SIZE + sizeof(WRITEBACK_XATTR);
+    const size_t at = sizeof(*q->h) + FUSE_COMPAT_SETXATTR_IN_SIZE + sizeof(WRITEBACK_XATTR);
 
-    if (!bytes_eq(bytes_of((const uint8_t *)w->h + at, w->h->len - at),
+    if (!bytes_eq(bytes_of((const uint8_t *)q->h + at, q->h->len - at),
                   bytes_str(WRITEBACK_RESUME)))
         return EINVAL;
-    const int err = relay_unsynced_resume(w->relay->unsynced, &w->ask);
+    const int err = relay_unsynced_resume(q->relay->unsynced, &q->ask);
     return err ? errno_of(err) : 0;
 }
 
 /* The FLUSH of a thread that has been let go is needed only for its unlock. The RELEASE has the writes stored. */
-static bool skip_flush(const struct worker *w)
+static bool skip_flush(const struct relay_request *q)
 {
-    struct relay_unsynced *u = w->relay->unsynced;
+    struct relay_unsynced *u = q->relay->unsynced;
 
-    if (w->kind != REQUEST_FLUSHES || !interrupt_is_leaving((pid_t)w->h->pid))
+    if (q->worker->kind != REQUEST_FLUSHES || !interrupt_is_leaving((pid_t)q->h->pid))
         return false;
-    if (relay_unsynced_has_writes(u, w->flush.handle)) {
-        interrupt_log_file((pid_t)w->h->pid, w->flush.nodeid);
-        barrier_note_abandoned(w->relay->barrier, w->h->pid);
+    if (relay_unsynced_has_writes(u, q->flush.handle)) {
+        interrupt_log_file((pid_t)q->h->pid, q->flush.nodeid);
+        barrier_note_abandoned(q->relay->barrier, q->h->pid);
     }
-    return !relay_unsynced_may_be_locked(u, w->flush.handle);
+    return !relay_unsynced_may_be_locked(u, q->flush.handle);
+}
+
+static void serve(struct relay_request *q)
+{
+    int error = skip_flush(q) ? EINTR : relay_apply_privilege(q->h);
+
+    if (error || relay_is_command(q->h)) {
+        kernel_refuse(q->relay->device, q->h->unique, error ? error : run_command(q));
+        return;
+    }
+    if (!(q->relay->features & FUSE_HANDLE_KILLPRIV_V2))
+        relay_flag_truncation(q->h);
+    switch (q->h->opcode) {
+    case FUSE_FORGET:
+    case FUSE_BATCH_FORGET:
+        take_forgets(q);
+        break;
+    case FUSE_DESTROY: /* the end of relay_nodes says it */
+        kernel_refuse(q->relay->device, q->h->unique, 0);
+        break;
+    default:
+        name_caller(q);
+        pass_on(q);
+    }
+}
+
+/* The node has the usual limits. This one keeps workers for the unlock where they are short. */
+static bool admit_waiter(struct worker *w)
+{
+    struct workers *pool = w->pool;
+    unsigned waiters = 1;
+
+    pthread_mutex_lock(&pool->lock);
+    for (const GList *l = pool->busy.head; l; l = l->next)
+        waiters += ((const struct worker *)l->data)->unbounded;
+    w->unbounded = waiters <= pool->max * 7 / 8 && waiters < pool->count;
+    pthread_mutex_unlock(&pool->lock);
+    return w->unbounded;
 }
 
 void relay_serve(struct worker *w)
 {
-    int error = skip_flush(w) ? EINTR : relay_apply_privilege(w->h);
+    struct fuse_in_header *h = w->h;
+    struct relay_request q = {.relay = w->pool->ctx, .worker = w, .h = h};
 
-    if (error || relay_is_command(w->h)) {
-        kernel_refuse(w->relay->device, w->h->unique, error ? error : run_command(w));
-        return;
+    if (h->opcode == FUSE_SETXATTR && (q.relay->features & FUSE_SETXATTR_EXT))
+        kernel_shorten_setxattr(h);
+    if (h->opcode == FUSE_FLUSH)
+        q.flush = (struct relay_flush){h->nodeid, request_handle(h)};
+    q.ask = (struct relay_ask){.body = (uint8_t *)h - RELAY_HEAD,
+                               .len = h->len,
+                               .again = kernel_may_repeat(h),
+                               .waits = kernel_waits_for_lock(h),
+                               .small = kernel_asks_small(h),
+                               .unique = h->unique,
+                               .cancel = &w->cancel};
+    worker_watch(w, &q);
+    if (q.ask.waits && !admit_waiter(w)) {
+        kernel_refuse(q.relay->device, h->unique, ENOLCK);
+    } else {
+        slot_await_unlocks();
+        serve(&q);
     }
-    if (!(w->relay->features & FUSE_HANDLE_KILLPRIV_V2))
-        relay_flag_truncation(w->h);
-    switch (w->h->opcode) {
-    case FUSE_INTERRUPT:
-        take_interrupt(w);
-        break;
-    case FUSE_FORGET:
-    case FUSE_BATCH_FORGET:
-        take_forgets(w);
-        break;
-    case FUSE_DESTROY: /* the end of relay_nodes says it */
-        kernel_refuse(w->relay->device, w->h->unique, 0);
-        break;
-    default:
-        name_caller(w);
-        pass_on(w);
-    }
+    worker_unwatch(w);
+    enc_finish(&q.caller);
 }

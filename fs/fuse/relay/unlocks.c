@@ -27,12 +27,13 @@ static uint64_t unstored(void *relay, uint64_t ino, uint64_t written_ns UNUSED)
 }
 
 /* An exit waits while the flush of this file advances. */
-static void watch_file(struct worker *w, uint64_t nodeid, uint64_t handle)
+static void watch_file(struct relay_request *q, uint64_t nodeid, uint64_t handle)
 {
-    pthread_mutex_lock(&w->relay->lock);
-    w->flush =
-        (struct relay_flush){.nodeid = nodeid, .handle = handle, .advanced_ns = clock_mono_ns()};
-    pthread_mutex_unlock(&w->relay->lock);
+    pthread_mutex_lock(&q->worker->pool->lock);
+    q->flush = (struct relay_flush){nodeid, handle};
+    q->worker->progress = 0;
+    q->worker->advanced_ns = clock_mono_ns();
+    pthread_mutex_unlock(&q->worker->pool->lock);
 }
 
 /* --- a node has few threads for one guest, so the barrier sends one flush of a file at a time --- */
@@ -59,7 +60,7 @@ static bool store_begin(struct relay *r, struct relay_store *s)
     g_queue_push_tail_link(&r->stores, &s->link);
     while (waits && !s->is_done && is_being_sent(r, s->ino) && !relay_is_cancelled(s->cancel))
         cond_wait_until(&r->stored, &r->lock, clock_deadline(CANCEL_POLL_MS));
-    if (!s->is_done && !is_being_sent(r, s->ino) && (waits || !r->ending))
+    if (!s->is_done && !is_being_sent(r, s->ino) && (waits || !fuse_session_exited(r->session)))
         s->sent_ns = clock_mono_ns();
     pthread_mutex_unlock(&r->lock);
     return s->sent_ns != 0;
@@ -80,27 +81,27 @@ static bool store_end(struct relay *r, struct relay_store *s, bool has_flushed)
     return s->is_done;
 }
 
-static bool flush_for(struct worker *w, uint64_t ino, enum barrier_store how)
+static bool flush_for(struct relay_request *q, uint64_t ino, enum barrier_store how)
 {
-    struct relay_unsynced *u = w->relay->unsynced;
+    struct relay_unsynced *u = q->relay->unsynced;
     struct relay_call c CLEANUP(relay_call_finish) = {0};
 
     pthread_mutex_lock(&u->lock);
-    relay_call_init(&c, u, &w->ask);
+    relay_call_init(&c, u, &q->ask);
     const int r = how == STORE_FINAL ? outcome_settle(&c, ino, true) : outcome_store(&c, ino);
     pthread_mutex_unlock(&u->lock);
     return r != -ERR_CANCELED;
 }
 
-static int store_for(struct worker *w, uint64_t ino, uint64_t handle, enum barrier_store how)
+static int store_for(struct relay_request *q, uint64_t ino, uint64_t handle, enum barrier_store how)
 {
-    const uint64_t own_node = w->flush.nodeid, own_handle = w->flush.handle;
-    struct relay_store s = {.ino = ino, .cancel = &w->cancel};
+    const uint64_t own_node = q->flush.nodeid, own_handle = q->flush.handle;
+    struct relay_store s = {.ino = ino, .cancel = q->ask.cancel};
 
-    watch_file(w, ino, handle);
-    const bool has_flushed = store_begin(w->relay, &s) && flush_for(w, ino, how);
-    const bool is_stored = store_end(w->relay, &s, has_flushed);
-    watch_file(w, own_node, own_handle);
+    watch_file(q, ino, handle);
+    const bool has_flushed = store_begin(q->relay, &s) && flush_for(q, ino, how);
+    const bool is_stored = store_end(q->relay, &s, has_flushed);
+    watch_file(q, own_node, own_handle);
     return is_stored ? 0 : -EINTR;
 }
 
@@ -118,28 +119,39 @@ static void store_ahead(struct relay *r, uint64_t ino)
     client_cancel_finish(&cancel);
 }
 
+void relay_cancel_stores(struct relay *r)
+{
+    pthread_mutex_lock(&r->lock);
+    for (const GList *l = r->stores.head; l; l = l->next) {
+        const struct relay_store *s = l->data;
+        if (s->is_ahead)
+            client_cancel_fire(s->cancel);
+    }
+    pthread_mutex_unlock(&r->lock);
+}
+
 /* --- the barrier --- */
 
-static int store(void *relay, void *worker, uint64_t ino, uint64_t handle, enum barrier_store how)
+static int store(void *relay, void *request, uint64_t ino, uint64_t handle, enum barrier_store how)
 {
-    if (worker)
-        return store_for(worker, ino, handle, how);
+    if (request)
+        return store_for(request, ino, handle, how);
     store_ahead(relay, ino);
     return 0;
 }
 
-static bool is_cancelled(void *worker)
+static bool is_cancelled(void *request)
 {
-    return relay_is_cancelled(&((struct worker *)worker)->cancel);
+    return relay_is_cancelled(((struct relay_request *)request)->ask.cancel);
 }
 
-static int settle_pages(void *relay, void *worker, const struct fuse_in_header *h)
+static int settle_pages(void *relay, void *request, const struct fuse_in_header *h)
 {
-    struct worker *w = worker;
+    struct relay_request *q = request;
     const int r =
-        dirty_pages_owe(h->nodeid, h->pid) ? dirty_pages_write_back(h->nodeid, is_cancelled, w) : 0;
+        dirty_pages_owe(h->nodeid, h->pid) ? dirty_pages_write_back(h->nodeid, is_cancelled, q) : 0;
 
-    relay_files_unlocking(((struct relay *)relay)->files, h, &w->cancel);
+    relay_files_unlocking(((struct relay *)relay)->files, h, q->ask.cancel);
     return r;
 }
 
@@ -166,73 +178,73 @@ struct unlock_barrier *relay_barrier_create(struct relay *r)
 }
 
 /* The caller may go, but the unlock must follow: no RELEASE comes while another process shares the open file. */
-static void reply_early(struct worker *w)
+static void reply_early(struct relay_request *q)
 {
     slot_owe_unlock(true);
-    kernel_refuse(w->relay->device, w->h->unique, EINTR);
-    pthread_mutex_lock(&w->relay->lock);
-    w->answered = true;
-    withdrawal_finish(&w->withdrawal);
-    withdrawal_init(&w->withdrawal, &w->cancel);
-    pthread_mutex_unlock(&w->relay->lock);
+    kernel_refuse(q->relay->device, q->h->unique, EINTR);
+    pthread_mutex_lock(&q->worker->pool->lock);
+    q->worker->answered = true;
+    withdrawal_finish(&q->worker->withdrawal);
+    withdrawal_init(&q->worker->withdrawal, q->ask.cancel);
+    pthread_mutex_unlock(&q->worker->pool->lock);
 }
 
-static int pass_barrier(struct worker *w, struct barrier_request *request)
+static int pass_barrier(struct relay_request *q, struct barrier_request *request)
 {
-    const int r = barrier_wait(request, w);
+    const int r = barrier_wait(request, q);
 
-    if (r == 0 || w->kind != REQUEST_FLUSHES)
+    if (r == 0 || q->worker->kind != REQUEST_FLUSHES)
         return r;
     if (r == -EAGAIN) {
-        ((struct fuse_flush_in *)(void *)(w->h + 1))->lock_owner = 0; /* which has no locks */
+        ((struct fuse_flush_in *)(void *)(q->h + 1))->lock_owner = 0; /* which has no locks */
         return 0;
     }
-    reply_early(w);
-    return barrier_wait(request, w);
+    reply_early(q);
+    return barrier_wait(request, q);
 }
 
-static void make_refusal(const struct worker *w, int error, struct buf **ret,
+static void make_refusal(const struct relay_request *q, int error, struct buf **ret,
                          struct bytes *ret_answer)
 {
-    const struct fuse_out_header out = {.len = sizeof(out), .error = error, .unique = w->h->unique};
+    const struct fuse_out_header out = {.len = sizeof(out), .error = error, .unique = q->h->unique};
 
     *ret = buf_copy(bytes_of(&out, sizeof(out)));
     *ret_answer = buf_bytes(*ret);
 }
 
-static void note_success(struct worker *w, const struct barrier_request *request,
+static void note_success(struct relay_request *q, const struct barrier_request *request,
                          struct bytes answer)
 {
-    const uint32_t opcode = w->h->opcode;
-    const uint64_t handle = kernel_handle_opened(w->h, answer);
+    const uint32_t opcode = q->h->opcode;
+    const uint64_t handle = kernel_handle_opened(q->h, answer);
 
-    if (request_takes_lock(w->h) && barrier_may_guard_pages(request))
-        relay_files_locked(w->relay->files, w->h, &w->cancel);
+    if (request_takes_lock(q->h) && barrier_may_guard_pages(request))
+        relay_files_locked(q->relay->files, q->h, q->ask.cancel);
     if (opcode == GUEST_RELINK)
-        w->h->opcode = FUSE_LINK;
+        q->h->opcode = FUSE_LINK;
     if (handle)
-        barrier_note_open(request, kernel_opened_by(w->h, answer), handle);
+        barrier_note_open(request, kernel_opened_by(q->h, answer), handle);
     else if (opcode == FUSE_LOOKUP)
-        barrier_note_entry(request, kernel_size_shown(w->h, answer).ino);
+        barrier_note_entry(request, kernel_size_shown(q->h, answer).ino);
     else
         barrier_note_success(request);
-    w->h->opcode = opcode;
+    q->h->opcode = opcode;
 }
 
-int relay_barrier_ask(struct worker *w, struct buf **ret, struct bytes *ret_answer)
+int relay_barrier_ask(struct relay_request *q, struct buf **ret, struct bytes *ret_answer)
 {
     struct barrier_request request;
     int r = 0;
 
-    barrier_begin(w->relay->barrier, &request, w->h, w->kind);
-    const int refusal = pass_barrier(w, &request);
+    barrier_begin(q->relay->barrier, &request, q->h, q->worker->kind);
+    const int refusal = pass_barrier(q, &request);
     if (refusal)
-        make_refusal(w, refusal, ret, ret_answer);
+        make_refusal(q, refusal, ret, ret_answer);
     else
-        r = relay_unsynced_ask(w->relay->unsynced, &w->ask, ret, ret_answer);
+        r = relay_unsynced_ask(q->relay->unsynced, &q->ask, ret, ret_answer);
     const int error = r < 0 ? EINTR : relay_error_of(*ret_answer);
     if (!error)
-        note_success(w, &request, *ret_answer);
+        note_success(q, &request, *ret_answer);
     barrier_end(&request, error == EINTR);
     return r;
 }

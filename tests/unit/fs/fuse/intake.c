@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Workers that wait for requests; a socket is the kernel here, and a request is one byte. */
-#include "fs/fuse/intake.h"
+#include "fs/fuse/base/intake.h"
 
 #include <pthread.h>
 #include <sys/socket.h>

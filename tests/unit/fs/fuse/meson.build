@@ -17,7 +17,7 @@ on_barrier = {'threads': true, 'sources': ['fuse/base/unlock_barrier.c', 'fuse/b
 foreach path, t : {
   'caller': {'sources': ['fuse/base/caller.c'], 'needs': [declare_dependency(link_args: '-Wl,--wrap=fopen64')]},
   'channel': {'sources': ['fuse/channel.c', 'fuse/status/op_stats.c', 'statx.c'], 'needs': [http_dep]},
-  'intake': {'sources': ['fuse/intake.c'], 'threads': true},
+  'intake': {'sources': ['fuse/base/intake.c'], 'threads': true},
   'interrupt': {'sources': ['fuse/base/interrupt.c', '../cluster/client/cancel.c', '../cluster/client/withdrawal.c']},
   'link_race': {'sources': ['fuse/link_race.c', 'fuse/base/threads.c', 'acl/capability.c']},
   'lock_fence': {'sources': ['fuse/base/lock_fence.c', 'fuse/base/process_view.c', 'fuse/base/caller.c',
@@ -42,7 +42,7 @@ foreach path, t : {
     'fuse/base/unlock_barrier.c', 'fuse/base/held_locks.c', 'fuse/relay/unlocks.c',
     'fuse/relay/lost_locks.c', 'fuse/base/lock_fence.c', 'fuse/base/process_view.c',
     'fuse/base/barrier_debts.c', 'fuse/base/lineage.c', 'fuse/base/lock_names.c', 'fuse/base/writers.c',
-    'fuse/kcache/dirty_pages.c',
+    'fuse/kcache/dirty_pages.c', 'fuse/base/intake.c', 'fuse/base/workers.c',
     'fuse/relay/cache.c', 'fuse/relay/directories.c', 'fuse/relay/pages.c', 'fuse/relay/readahead.c',
     '../cluster/client/cancel.c', '../cluster/client/withdrawal.c']},
   'kcache/attr_cache': on_fake_volume,

@@ -246,6 +246,12 @@ int fuse_session_exited(struct fuse_session *s UNUSED)
     return __atomic_load_n(&exited, __ATOMIC_RELAXED);
 }
 
+void fuse_session_exit(struct fuse_session *s);
+void fuse_session_exit(struct fuse_session *s UNUSED)
+{
+    __atomic_store_n(&exited, 1, __ATOMIC_RELAXED);
+}
+
 bool inval_process_drop_pages(struct fuse_session *session UNUSED, struct page_drop drop UNUSED)
 {
     return true;

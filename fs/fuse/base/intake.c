@@ -4,7 +4,7 @@
  * once and is off then. The thread that has heard it, or has switched it off, switches it on again as
  * soon as it has read. It rings at once if another request is there by then.
  */
-#include "fs/fuse/intake.h"
+#include "fs/fuse/base/intake.h"
 
 #include <errno.h>
 #include <fcntl.h>
