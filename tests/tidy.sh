@@ -70,6 +70,7 @@ allow() { # FOLDER: sets $allowed
         [ "$file:$included" != cluster/ctl/cmd_removed.c:fs/salvage/path_inodes.h ] || continue
         [ "$file:$included" != cluster/ctl/cmd_upgrade.c:mr/jobs/old_runs.h ] || continue
         [ "$file:$included" != mr/preview.c:mr/task/taskio.h ] || continue # it starts that program
+        case $file:$included in fs/fuse/base/*:fs/opcodes.h) continue ;; esac # a pure table
         layer_of "$file" && allow "$layer"
         layer_of "$included"
         case " $allowed " in

@@ -15,7 +15,7 @@
 #include <linux/fuse.h>
 #include "cluster/base/codec.h"
 #include "cluster/base/defs.h"
-#include "fs/statx.h"
+#include "fs/opcodes.h"
 
 #define GUEST_IO_MAX MIB(1) /* of a READ or WRITE */
 
@@ -145,10 +145,7 @@ static inline bool guest_opens_file(uint32_t opcode)
 /* Its arguments begin with the handle of a regular file. */
 static inline bool guest_names_handle(uint32_t opcode)
 {
-    return opcode == FUSE_READ || opcode == FUSE_WRITE || opcode == FUSE_FLUSH ||
-           opcode == FUSE_FSYNC || opcode == FUSE_RELEASE || opcode == FUSE_FALLOCATE ||
-           opcode == FUSE_LSEEK || opcode == FUSE_GETLK || opcode == FUSE_SETLK ||
-           opcode == FUSE_SETLKW;
+    return opcode_row(opcode).classes & OPCODE_HANDLE;
 }
 
 /* --- the mount's own requests --- */
@@ -333,8 +330,8 @@ static inline bool guest_checks_root(const struct fuse_in_header *h)
 /* Whether a program has made the request, and not the kernel or a guest's mount by itself. */
 static inline bool opcode_is_call(uint32_t opcode)
 {
-    return opcode != FUSE_FORGET && opcode != FUSE_BATCH_FORGET && opcode != FUSE_INTERRUPT &&
-           opcode != FUSE_RELEASE && opcode != FUSE_RELEASEDIR && opcode != FUSE_DESTROY &&
+    return !(opcode_row(opcode).classes & OPCODE_SILENT) && opcode != FUSE_RELEASE &&
+           opcode != FUSE_RELEASEDIR && opcode != FUSE_DESTROY &&
            (opcode < GUEST_WATCH || opcode == GUEST_RELINK || opcode == GUEST_LEASE);
 }
 
@@ -349,24 +346,6 @@ static inline bool writes_cached_pages(uint32_t opcode, const void *in)
 static inline bool guest_has_effect(uint32_t opcode, const void *in)
 {
     switch (opcode) {
-    case FUSE_LOOKUP:
-    case FUSE_GETATTR:
-    case STATX_OPCODE:
-    case FUSE_READLINK:
-    case FUSE_STATFS:
-    case FUSE_ACCESS:
-    case FUSE_GETXATTR:
-    case FUSE_LISTXATTR:
-    case FUSE_OPENDIR:
-    case FUSE_READDIR:
-    case FUSE_RELEASEDIR:
-    case FUSE_FSYNCDIR:
-    case FUSE_READ:
-    case FUSE_LSEEK:
-    case FUSE_GETLK:
-    case FUSE_FORGET:
-    case FUSE_BATCH_FORGET:
-    case FUSE_INTERRUPT:
     case GUEST_WATCH:
     case GUEST_STAMPS:
     case GUEST_BIND:
@@ -375,10 +354,8 @@ static inline bool guest_has_effect(uint32_t opcode, const void *in)
     case GUEST_LEASE:
     case GUEST_RENAMED:
         return false;
-    case FUSE_OPEN:
-        return get_le32((const uint8_t *)in + offsetof(struct fuse_open_in, flags)) & O_TRUNC;
     default:
-        return true;
+        return !(request_classes(opcode, in) & OPCODE_HARMLESS);
     }
 }
 
@@ -386,26 +363,5 @@ static inline bool guest_has_effect(uint32_t opcode, const void *in)
  * takes no new one until the request has ended, and none on a file that it has open for writing. in: as above. */
 static inline bool guest_ends_leases(uint32_t opcode, const void *in)
 {
-    switch (opcode) {
-    case FUSE_MKNOD:
-    case FUSE_MKDIR:
-    case FUSE_SYMLINK:
-    case FUSE_UNLINK:
-    case FUSE_RMDIR:
-    case FUSE_RENAME:
-    case FUSE_RENAME2:
-    case FUSE_LINK:
-    case GUEST_RELINK:
-    case FUSE_CREATE:
-    case FUSE_TMPFILE:
-    case FUSE_SETATTR:
-    case FUSE_SETXATTR:
-    case FUSE_REMOVEXATTR:
-        return true;
-    case FUSE_OPEN:
-        return get_le32((const uint8_t *)in + offsetof(struct fuse_open_in, flags)) &
-               (O_ACCMODE | O_TRUNC);
-    default:
-        return false;
-    }
+    return opcode == GUEST_RELINK || (request_classes(opcode, in) & OPCODE_ENDS_LEASES);
 }

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "fs/fuse/base/interrupt.h"
 
-#include <fcntl.h>
 #include <glib.h>
 #include <inttypes.h>
 #include <pthread.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/log.h"
 #include "fs/fuse/base/caller.h"
+#include "fs/opcodes.h"
 
 #define HIDDEN_NS  UINT64_C(10000000000) /* longer than it takes to replace a leader */
 #define LEAVING_NS (LEAVING_MS * UINT64_C(1000000))
@@ -36,43 +36,14 @@ static bool follows_create(const struct fuse_in_header *h)
 
 enum request_kind interrupt_classify(const struct fuse_in_header *h)
 {
-    const struct fuse_open_in *open = (const void *)(h + 1);
-    const struct fuse_lk_in *lock = (const void *)(h + 1);
+    const unsigned classes = request_classes(h->opcode, h + 1);
     const bool has_created = follows_create(h);
 
-    switch (h->opcode) {
-    case FUSE_FLUSH:
+    if (h->opcode == FUSE_FLUSH)
         return REQUEST_FLUSHES;
-    case FUSE_FSYNC:
-    case FUSE_FSYNCDIR:
+    if ((classes & OPCODE_COMPLETES) || (h->opcode == FUSE_GETATTR && has_created))
         return REQUEST_COMPLETES;
-    case FUSE_GETATTR:
-        return has_created ? REQUEST_COMPLETES : REQUEST_READS;
-    case FUSE_SETLK:
-    case FUSE_SETLKW:
-        return lock->lk.type == F_UNLCK ? REQUEST_COMPLETES : REQUEST_CHANGES;
-    case FUSE_OPEN:
-        return open->flags & O_TRUNC ? REQUEST_CHANGES : REQUEST_READS;
-    case FUSE_COPY_FILE_RANGE:
-    case FUSE_CREATE:
-    case FUSE_FALLOCATE:
-    case FUSE_LINK:
-    case FUSE_MKDIR:
-    case FUSE_MKNOD:
-    case FUSE_REMOVEXATTR:
-    case FUSE_RENAME:
-    case FUSE_RENAME2:
-    case FUSE_RMDIR:
-    case FUSE_SETATTR:
-    case FUSE_SETXATTR:
-    case FUSE_SYMLINK:
-    case FUSE_TMPFILE:
-    case FUSE_UNLINK:
-    case FUSE_WRITE:
-        return REQUEST_CHANGES;
-    default:
-        return REQUEST_READS;
-    }
+    return classes & OPCODE_CHANGES ? REQUEST_CHANGES : REQUEST_READS;
 }
 
 /* --- threads that have been let go --- */

@@ -11,6 +11,7 @@
 #include "cluster/base/log.h"
 #include "fs/fuse/base/caller.h"
 #include "fs/fuse/base/process_view.h"
+#include "fs/opcodes.h"
 
 #define RELEASE_NS UINT64_C(500000000) /* longer than the kernel takes from FLUSH to RELEASE */
 #define PRUNE_NS   UINT64_C(1000000000)
@@ -68,27 +69,7 @@ struct lock_fence {
 /* Extended attributes are left out, because they also carry the command that resumes a mount. */
 bool lock_fence_covers(uint32_t opcode, const void *in)
 {
-    switch (opcode) {
-    case FUSE_OPEN:
-        return ((const struct fuse_open_in *)in)->flags & O_TRUNC;
-    case FUSE_WRITE: /* the page of a mapping names no process */
-        return !(((const struct fuse_write_in *)in)->write_flags & FUSE_WRITE_CACHE);
-    case FUSE_SETATTR:
-    case FUSE_CREATE:
-    case FUSE_MKDIR:
-    case FUSE_MKNOD:
-    case FUSE_SYMLINK:
-    case FUSE_FALLOCATE:
-    case FUSE_COPY_FILE_RANGE:
-    case FUSE_UNLINK:
-    case FUSE_RMDIR:
-    case FUSE_RENAME:
-    case FUSE_RENAME2:
-    case FUSE_LINK:
-        return true;
-    default:
-        return false;
-    }
+    return request_classes(opcode, in) & OPCODE_FENCED;
 }
 
 /* --- the lost locks --- */

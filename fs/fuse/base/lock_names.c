@@ -5,6 +5,7 @@
 #include <string.h>
 #include "cluster/base/defs.h"
 #include "fs/fuse/base/caller.h"
+#include "fs/opcodes.h"
 
 #define PRUNE_EVERY 1024 /* additions to `dropped` */
 
@@ -36,24 +37,17 @@ static gboolean key_equal(const void *a, const void *b)
 
 /* --- requests: a key without a name means none --- */
 
-static struct key key_after(const struct fuse_in_header *h, size_t fixed_size)
+static struct key first_key(const struct fuse_in_header *h)
 {
-    return (struct key){h->nodeid, (const char *)(h + 1) + fixed_size};
+    return (struct key){h->nodeid, request_first_name(h)};
 }
 
 static struct key removed_by(const struct fuse_in_header *h)
 {
-    switch (h->opcode) {
-    case FUSE_UNLINK:
-    case FUSE_RMDIR:
-        return key_after(h, 0);
-    case FUSE_RENAME:
-        return key_after(h, sizeof(struct fuse_rename_in));
-    case FUSE_RENAME2:
-        return key_after(h, sizeof(struct fuse_rename2_in));
-    default:
-        return (struct key){0};
-    }
+    const bool removes = h->opcode == FUSE_UNLINK || h->opcode == FUSE_RMDIR ||
+                         h->opcode == FUSE_RENAME || h->opcode == FUSE_RENAME2;
+
+    return removes ? first_key(h) : (struct key){0};
 }
 
 static struct key made_by(const struct fuse_in_header *h)
@@ -63,15 +57,12 @@ static struct key made_by(const struct fuse_in_header *h)
 
     switch (h->opcode) {
     case FUSE_MKDIR:
-        return key_after(h, sizeof(struct fuse_mkdir_in));
     case FUSE_MKNOD:
-        return key_after(h, sizeof(struct fuse_mknod_in));
     case FUSE_LINK:
-        return key_after(h, sizeof(struct fuse_link_in));
     case FUSE_SYMLINK:
-        return key_after(h, 0);
+        return first_key(h);
     case FUSE_CREATE:
-        return create->flags & O_EXCL ? key_after(h, sizeof(*create)) : (struct key){0};
+        return create->flags & O_EXCL ? first_key(h) : (struct key){0};
     case FUSE_RENAME:
     case FUSE_RENAME2:
         return (struct key){rename->newdir, strchr(removed_by(h).name, '\0') + 1};
@@ -92,7 +83,7 @@ bool request_removes_name(const struct fuse_in_header *h)
 
 guint request_name_hash(const struct fuse_in_header *h)
 {
-    const struct key key = h->opcode == FUSE_LOOKUP ? key_after(h, 0) : removed_by(h);
+    const struct key key = h->opcode == FUSE_LOOKUP ? first_key(h) : removed_by(h);
 
     return key_hash(&key);
 }

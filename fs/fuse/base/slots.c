@@ -14,6 +14,7 @@
 #include "cluster/base/log.h"
 #include "cluster/base/thread.h"
 #include "fs/fuse/base/held_locks.h"
+#include "fs/opcodes.h"
 #include "fs/saved/records.h"
 #include "fs/saved/rename_attempt.h"
 
@@ -26,7 +27,6 @@
 #define OUTAGE_NS    UINT64_C(3000000000)
 #define POLL_NS      UINT64_C(10000000)
 #define QUEUED_MAX   MIB(64)
-#define OPCODE_STATX 52
 
 struct slot {
     struct slots *owner;
@@ -101,44 +101,12 @@ static struct rename_attempt *attempt_of(struct saved_request *record)
 static bool is_known(const struct fuse_in_header *h)
 {
     return h->opcode <= FUSE_COPY_FILE_RANGE || h->opcode == FUSE_TMPFILE ||
-           h->opcode == OPCODE_STATX;
+           h->opcode == STATX_OPCODE;
 }
 
-/* FSYNC is not: it may have used up the report of a loss. */
 static bool is_repeatable(const struct fuse_in_header *h)
 {
-    const void *in = h + 1;
-
-    switch (h->opcode) {
-    case FUSE_ACCESS:
-    case FUSE_FLUSH:
-    case FUSE_FSYNCDIR:
-    case FUSE_GETATTR:
-    case FUSE_GETLK:
-    case FUSE_GETXATTR:
-    case FUSE_IOCTL:
-    case FUSE_LISTXATTR:
-    case FUSE_LOOKUP:
-    case FUSE_LSEEK:
-    case FUSE_OPENDIR:
-    case FUSE_POLL:
-    case FUSE_READ:
-    case FUSE_READDIR:
-    case FUSE_READLINK:
-    case FUSE_RELEASE:
-    case FUSE_RELEASEDIR:
-    case FUSE_SETLK:
-    case FUSE_SETLKW:
-    case FUSE_STATFS:
-    case OPCODE_STATX:
-        return true;
-    case FUSE_OPEN:
-        return !(((const struct fuse_open_in *)in)->flags & O_TRUNC);
-    case FUSE_WRITE: /* the page of a mapping, which the kernel may write at any time */
-        return ((const struct fuse_write_in *)in)->write_flags & FUSE_WRITE_CACHE;
-    default:
-        return false;
-    }
+    return request_classes(h->opcode, h + 1) & OPCODE_REPEATS;
 }
 
 int slots_reply(const struct slots *s, uint64_t unique, int error)

@@ -8,6 +8,7 @@
 #include "cluster/base/clock.h"
 #include "fs/fuse/base/intake.h"
 #include "fs/fuse/base/unlock_barrier.h"
+#include "fs/opcodes.h"
 
 #define LOOK_NS  UINT64_C(1000000000) /* another thread may have handled the signal */
 #define IDLE_MS  1000                 /* the watcher's usual interval */
@@ -161,13 +162,12 @@ static void on_park(void *workers, bool on)
 static bool serve(struct worker *w)
 {
     struct workers *p = w->pool;
-    const bool forgets = w->h->opcode == FUSE_FORGET || w->h->opcode == FUSE_BATCH_FORGET;
 
     if (w->h->opcode == FUSE_INTERRUPT) {
         take_interrupt(p, w->h);
         return true;
     }
-    if (forgets && !p->back_end->forgets_wait) {
+    if ((opcode_row(w->h->opcode).classes & OPCODE_SILENT) && !p->back_end->forgets_wait) {
         p->back_end->serve(w);
         return true;
     }

@@ -58,19 +58,10 @@ static uint64_t handle_of(const uint8_t *request)
 /* Readers close and lock files, too, and must not wait. */
 bool relay_is_change(const uint8_t *request)
 {
-    switch (opcode_of(request)) {
-    case FUSE_FLUSH:
-    case FUSE_FSYNC:
-    case FUSE_RELEASE:
-    case FUSE_SETLK:
-    case FUSE_SETLKW:
-    case GUEST_REOPEN:
-    case FUSE_IOCTL: /* no node implements these two */
-    case FUSE_POLL:
-        return false;
-    default:
-        return guest_has_effect(opcode_of(request), request + sizeof(struct fuse_in_header));
-    }
+    const uint32_t opcode = opcode_of(request);
+
+    return opcode != GUEST_REOPEN && !(opcode_row(opcode).classes & OPCODE_NO_BINDING) &&
+           guest_has_effect(opcode, request + sizeof(struct fuse_in_header));
 }
 
 /* The node has flushed a synchronous write or a mapped page, if it has written all of it. */

@@ -17,23 +17,10 @@
      FUSE_BIG_WRITES | FUSE_AUTO_INVAL_DATA | FUSE_PARALLEL_DIROPS | FUSE_MAX_PAGES |              \
      FUSE_HANDLE_KILLPRIV_V2 | FUSE_DIRECT_IO_ALLOW_MMAP | FUSE_DONT_MASK | FUSE_SETXATTR_EXT)
 
-bool kernel_wants_no_answer(unsigned opcode)
-{
-    return opcode == FUSE_FORGET || opcode == FUSE_BATCH_FORGET || opcode == FUSE_INTERRUPT;
-}
-
 bool kernel_may_repeat(const struct fuse_in_header *h)
 {
-    switch (h->opcode) {
-    case FUSE_FLUSH:
-    case FUSE_FSYNC:
-    case FUSE_RELEASE:
-        return true;
-    case FUSE_SETLK:
-    case FUSE_SETLKW:
-        return ((const struct fuse_lk_in *)(const void *)(h + 1))->lk.type == F_UNLCK;
-    }
-    return !guest_has_effect(h->opcode, h + 1);
+    return (request_classes(h->opcode, h + 1) & OPCODE_RESENT) ||
+           !guest_has_effect(h->opcode, h + 1);
 }
 
 bool kernel_waits_for_lock(const struct fuse_in_header *h)
@@ -200,7 +187,7 @@ int64_t kernel_bytes_done(const struct fuse_in_header *h, struct bytes answer)
 bool kernel_answer(int device, const struct fuse_in_header *h, struct bytes answer, bool direct)
 {
     struct fuse_open_out opened; /* ends each answer that opens a file */
-    bool opens = h->opcode == FUSE_OPEN || h->opcode == FUSE_CREATE || h->opcode == FUSE_TMPFILE;
+    const bool opens = guest_opens_file(h->opcode);
 
     if (!direct || !opens || answer.n < sizeof(struct fuse_out_header) + sizeof(opened))
         return write(device, answer.p, answer.n) >= 0;

@@ -48,7 +48,6 @@ struct inode_size kernel_size_shown(const struct fuse_in_header *h, struct bytes
 int64_t kernel_bytes_done(const struct fuse_in_header *h, struct bytes answer);
 /* It reads into the page cache. */
 bool kernel_fills_cache(const struct fuse_in_header *h);
-bool kernel_wants_no_answer(unsigned opcode);
 /* Whether it is safe to repeat. A RELEASE or an unlock must be repeated, or its lock would stay held. */
 bool kernel_may_repeat(const struct fuse_in_header *h);
 /* The kernel sends flock(LOCK_UN) as SETLKW, too. It waits for nobody, and no signal may end it early. */

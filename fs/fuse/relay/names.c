@@ -172,37 +172,10 @@ static bool is_pair(struct relay_names *n, const struct fuse_in_header *h, const
     return pair && caller_call((pid_t)h->pid).kind == CALL_RENAMES;
 }
 
-/* The first name in a request. NULL: it has none. */
-static const char *name_in(const struct fuse_in_header *h)
-{
-    const char *body = (const char *)(h + 1);
-
-    switch (h->opcode) {
-    case FUSE_LOOKUP:
-    case FUSE_SYMLINK:
-    case FUSE_UNLINK:
-    case FUSE_RMDIR:
-        return body;
-    case FUSE_MKNOD:
-        return body + sizeof(struct fuse_mknod_in);
-    case FUSE_MKDIR:
-        return body + sizeof(struct fuse_mkdir_in);
-    case FUSE_LINK:
-        return body + sizeof(struct fuse_link_in);
-    case FUSE_CREATE:
-        return body + sizeof(struct fuse_create_in);
-    case FUSE_RENAME:
-        return body + sizeof(struct fuse_rename_in);
-    case FUSE_RENAME2:
-        return body + sizeof(struct fuse_rename2_in);
-    }
-    return NULL;
-}
-
 static uint64_t answer_entry(struct relay_names *n, const struct fuse_in_header *h, uint64_t parent,
                              struct fuse_entry_out *out)
 {
-    const char *name = name_in(h);
+    const char *name = request_first_name(h);
     const struct node_entry e = {.pid = h->pid,
                                  .parent = name ? parent : 0,
                                  .name = name,
@@ -222,7 +195,7 @@ static void answer_rename(struct relay_names *n, const struct fuse_in_header *h,
                           const struct relay_original *was)
 {
     const struct fuse_rename2_in *in = (const void *)(h + 1);
-    const char *name = name_in(h);
+    const char *name = request_first_name(h);
 
     node_ids_renamed(n->nodes, was->node, name, was->new_parent, name + strlen(name) + 1,
                      h->opcode == FUSE_RENAME2 && (in->flags & RENAME_EXCHANGE));
@@ -260,7 +233,7 @@ uint64_t relay_names_answer(struct relay_names *n, struct fuse_in_header *h,
         answer_link(n, h, out);
     h->opcode = was->opcode;
     if (h->opcode == FUSE_LOOKUP && out->error == -ENOENT)
-        node_ids_absent(n->nodes, h->pid, was->node, name_in(h));
+        node_ids_absent(n->nodes, h->pid, was->node, request_first_name(h));
     if (out->error)
         return 0;
     switch (h->opcode) {
@@ -274,7 +247,7 @@ uint64_t relay_names_answer(struct relay_names *n, struct fuse_in_header *h,
         return size >= sizeof(struct fuse_entry_out) ? answer_entry(n, h, was->node, body) : 0;
     case FUSE_UNLINK:
     case FUSE_RMDIR:
-        node_ids_removed(n->nodes, was->node, name_in(h));
+        node_ids_removed(n->nodes, was->node, request_first_name(h));
         break;
     case FUSE_RENAME:
     case FUSE_RENAME2:

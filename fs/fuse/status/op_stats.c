@@ -3,6 +3,7 @@
 
 #include <linux/fuse.h>
 #include "cluster/base/clock.h"
+#include "fs/opcodes.h"
 
 enum kind {
     OTHER, /* also rare requests */
@@ -53,8 +54,7 @@ static _Thread_local struct {
 
 void op_stats_begin(const struct fuse_in_header *h)
 {
-    current.pending =
-        h->opcode != FUSE_FORGET && h->opcode != FUSE_BATCH_FORGET && h->opcode != FUSE_INTERRUPT;
+    current.pending = !(opcode_row(h->opcode).classes & OPCODE_SILENT);
     current.began_ns = clock_mono_ns();
     current.kind = h->opcode < ARRAY_LEN(kinds) ? (enum kind)kinds[h->opcode] : OTHER;
 }

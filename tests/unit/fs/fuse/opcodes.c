@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* How mounts and nodes classify each request. The classes differ on purpose, so a change of one must show here. */
-#include "fs/fuse/base/slots.c"    /* NOLINT */
-#include "fs/fuse/relay/binding.c" /* NOLINT */
+#include "fs/fuse/base/slots.c" /* NOLINT */
 #include "fs/fuse/base/lock_fence.h"
+#include "fs/fuse/relay/failover.h"
 #include "fs/fuse/relay/kernel.h"
 #include "fs/guest/impl.h"
 #include "tests/lib/t.h"
@@ -111,10 +111,10 @@ static void classify(uint32_t opcode, enum variant variant, GString *ret)
                    {'u', kind == REQUEST_FLUSHES},
                    {'f', lock_fence_covers(opcode, &q.in)},
                    {'p', opcode_is_call(opcode)},
-                   {'s', kernel_wants_no_answer(opcode)},
+                   {'s', opcode_row(opcode).classes & OPCODE_SILENT},
                    {'a', kernel_may_repeat(&q.h)},
                    {'w', kernel_waits_for_lock(&q.h)},
-                   {'b', is_change((const uint8_t *)&q)},
+                   {'b', relay_is_change((const uint8_t *)&q)},
                    {'e', guest_has_effect(opcode, &q.in)},
                    {'l', guest_ends_leases(opcode, &q.in)},
                    {'o', guest_opens_file(opcode)},
@@ -156,6 +156,19 @@ TEST(each_request_of_a_guest_has_its_classes)
         expect_classes(opcode, "");
     expect_classes(GUEST_WATCH + 100, "mbe");
     expect_classes(UINT32_MAX, "mbe");
+}
+
+TEST(a_mount_finds_a_name_where_a_node_does)
+{
+    for (uint32_t opcode = 0; opcode < 100; opcode++) {
+        const struct fuse_in_header h = {.len = sizeof(h), .opcode = opcode};
+        const struct opcode_row row = opcode_row(opcode);
+        struct op op = {0};
+        const bool has_name =
+            op_parse(&op, bytes_of(&h, sizeof(h))) != -ENOSYS && op.kind->strings[0] == 'n';
+        assert_int_equal(!!(row.classes & OPCODE_NAME), has_name);
+        assert_int_equal(row.name_at, has_name ? op.kind->fixed : 0);
+    }
 }
 
 T_MAIN()
