@@ -50,25 +50,6 @@ void channel_set_birth(uint64_t birth_ns)
     statx_request.birth_ns = birth_ns;
 }
 
-static struct fuse_attr encode_attr(const struct stat *st)
-{
-    return (struct fuse_attr){.ino = st->st_ino,
-                              .size = (uint64_t)st->st_size,
-                              .blocks = (uint64_t)st->st_blocks,
-                              .atime = (uint64_t)st->st_atim.tv_sec,
-                              .mtime = (uint64_t)st->st_mtim.tv_sec,
-                              .ctime = (uint64_t)st->st_ctim.tv_sec,
-                              .atimensec = (uint32_t)st->st_atim.tv_nsec,
-                              .mtimensec = (uint32_t)st->st_mtim.tv_nsec,
-                              .ctimensec = (uint32_t)st->st_ctim.tv_nsec,
-                              .mode = st->st_mode,
-                              .nlink = (uint32_t)st->st_nlink,
-                              .uid = st->st_uid,
-                              .gid = st->st_gid,
-                              .rdev = (uint32_t)st->st_rdev,
-                              .blksize = (uint32_t)st->st_blksize};
-}
-
 /* Linux has parallel writes from 6.2 on, but only from 6.9 on does it keep them away from a file with dirty pages,
  * whose write-back they cannot wait for under a shared lock. */
 static struct fuse_open_out encode_open(const struct fuse_file_info *fi)
@@ -88,27 +69,31 @@ int channel_reply_open(fuse_req_t req, const struct fuse_file_info *fi)
     return fuse_reply_buf(req, (const char *)&out, sizeof(out));
 }
 
-int channel_reply_create(fuse_req_t req, uint64_t node, const struct stat *st,
+int channel_reply_create(fuse_req_t req, uint64_t node, const struct fuse_attr *attr,
                          const struct fuse_file_info *fi)
 {
     const struct {
         struct fuse_entry_out entry;
         struct fuse_open_out open;
-    } out = {{.nodeid = node, .attr = encode_attr(st)}, encode_open(fi)};
+    } out = {{.nodeid = node, .attr = *attr}, encode_open(fi)};
 
     return fuse_reply_buf(req, (const char *)&out, sizeof(out));
 }
 
-void channel_reply_attr(fuse_req_t req, const struct stat *st, double seconds)
+int channel_reply_entry(fuse_req_t req, const struct fuse_entry_out *e)
 {
+    return fuse_reply_buf(req, (const char *)e, sizeof(*e));
+}
+
+void channel_reply_attr(fuse_req_t req, const struct fuse_attr *attr, uint64_t timeout_ns)
+{
+    struct fuse_attr_out out = {.attr = *attr};
+
+    fuse_time_split(timeout_ns, &out.attr_valid, &out.attr_valid_nsec);
     if (!statx_request.asked) {
-        (void)fuse_reply_attr(req, st, seconds);
+        (void)fuse_reply_buf(req, (const char *)&out, sizeof(out));
         return;
     }
-    const uint64_t ns = (uint64_t)(seconds * 1e9);
-    const struct fuse_attr_out out = {.attr_valid = ns / 1000000000,
-                                      .attr_valid_nsec = (uint32_t)(ns % 1000000000),
-                                      .attr = encode_attr(st)};
     const struct statx_reply reply = statx_reply_of(&out, statx_request.birth_ns);
     (void)fuse_reply_buf(req, (const char *)&reply, sizeof(reply));
 }

@@ -12,6 +12,7 @@
 #include "fs/fuse/base/unlock_barrier.h"
 #include "fs/fuse/base/workers.h"
 #include "fs/fuse/kcache/kcache.h"
+#include "fs/fuse_attr.h"
 #include "fs/synth.h"
 #include "fs/volume.h"
 
@@ -122,7 +123,6 @@ void request_attr(struct request *r, int err, const struct volume_attr *a);
 NODISCARD bool request_end(struct request *r);
 /* MAX_IO bytes, the calling thread's until its operation ends. */
 void *request_buffer(void);
-void attr_to_stat(const struct volume_attr *a, struct stat *st);
 
 /* --- rename_lookup.c --- */
 
@@ -171,14 +171,14 @@ NODISCARD int synth_table_create(struct daemon *d, struct synth_table **ret);
 void synth_table_destroy(struct synth_table *t);
 bool synth_is(fuse_ino_t ino);
 /* An overlay's name in a real directory: -ENOENT, or its entry with one lookup counted. */
-int synth_lookup(struct daemon *d, fs_ino dir, const char *name, struct fuse_entry_param *ret);
+int synth_lookup(struct daemon *d, fs_ino dir, const char *name, struct fuse_entry_out *ret);
 /* The entry of a node that the caller has found by itself, with one lookup counted. The overlay is one of
  * daemon.overlays. */
 void synth_enter(struct daemon *d, const struct synth_overlay *overlay, fs_ino dir,
-                 const struct synth_node *node, struct fuse_entry_param *ret);
+                 const struct synth_node *node, struct fuse_entry_out *ret);
 bool synth_exists(struct daemon *d, fs_ino dir, const char *name); /* counts none */
 void synth_forget(struct daemon *d, fuse_ino_t ino, uint64_t n);
-int synth_getattr(struct request *r, fuse_ino_t ino, struct stat *ret);
+int synth_getattr(struct request *r, fuse_ino_t ino, struct fuse_attr *ret);
 struct synth_handle; /* of an open file */
 /* Sets in *fi how the kernel shall cache it. */
 int synth_open(struct request *r, fuse_ino_t ino, struct fuse_file_info *fi,
@@ -258,10 +258,11 @@ bool channel_may_be_fenced(void); /* lock_fence_covers that request */
 const struct fuse_in_header *channel_request(void); /* itself, as the handlers see it */
 /* Before this thread answers a GETATTR, which may have been a STATX (fs/statx.h). */
 void channel_set_birth(uint64_t birth_ns);
-void channel_reply_attr(fuse_req_t req, const struct stat *st, double seconds); /* that answer */
+void channel_reply_attr(fuse_req_t req, const struct fuse_attr *attr, uint64_t timeout_ns); /* that answer */
+int channel_reply_entry(fuse_req_t req, const struct fuse_entry_out *e);
 /* fuse_reply_open and fuse_reply_create for a file of the volume. With O_DIRECT its writes may run in parallel. */
 int channel_reply_open(fuse_req_t req, const struct fuse_file_info *fi);
-int channel_reply_create(fuse_req_t req, uint64_t node, const struct stat *st,
+int channel_reply_create(fuse_req_t req, uint64_t node, const struct fuse_attr *attr,
                          const struct fuse_file_info *fi);
 /* The node IDs that this request had before they were replaced by the numbers of their inodes (kcache.h). */
 struct channel_nodes {

@@ -85,7 +85,7 @@ static int lookup_name(struct request *r, struct volume_attr *ret)
 
 static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
-    struct fuse_entry_param e = {0};
+    struct fuse_entry_out e = {0};
     struct volume_attr a;
     struct request r;
     int err;
@@ -102,9 +102,9 @@ static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
     err = synth_lookup(r.d, parent, name, &e);
     if (err == 0) {
         if (request_end(&r))
-            (void)fuse_reply_entry(req, &e);
+            (void)channel_reply_entry(req, &e);
         else
-            synth_forget(r.d, e.ino, 1);
+            synth_forget(r.d, e.nodeid, 1);
         return;
     }
     r.lasts = true;
@@ -146,7 +146,7 @@ static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 {
     struct volume_attr a;
     struct request r;
-    struct stat st;
+    struct fuse_attr synth;
     bool old = false;
     int err;
 
@@ -170,23 +170,13 @@ static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
         request_attr(&r, err, &a);
         return;
     }
-    err = synth_getattr(&r, ino, &st);
+    err = synth_getattr(&r, ino, &synth);
     if (err < 0) {
         request_error(&r, err);
         return;
     }
     if (request_end(&r))
-        channel_reply_attr(req, &st, 0);
-}
-
-/* As other filesystems do, with the nearest that can be kept: 1677 to 2262. */
-static uint64_t from_timespec(struct timespec t)
-{
-    const int64_t most = INT64_MAX / 1000000000 - 1;
-
-    if (t.tv_sec > most || t.tv_sec < -most)
-        t = (struct timespec){.tv_sec = t.tv_sec > 0 ? most : -most};
-    return (uint64_t)((int64_t)t.tv_sec * 1000000000 + t.tv_nsec);
+        channel_reply_attr(req, &synth, 0);
 }
 
 static void reply_setattr(struct request *r, fs_ino ino, unsigned which, int err,
@@ -198,31 +188,14 @@ static void reply_setattr(struct request *r, fs_ino ino, unsigned which, int err
     request_attr(r, err, a);
 }
 
-static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_set,
+static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st UNUSED, int to_set UNUSED,
                        struct fuse_file_info *fi)
 {
-    static const struct {
-        int fuse;
-        unsigned volume;
-    } flags[] = {{FUSE_SET_ATTR_MODE, VOLUME_MODE},
-                 {FUSE_SET_ATTR_UID, VOLUME_UID},
-                 {FUSE_SET_ATTR_GID, VOLUME_GID},
-                 {FUSE_SET_ATTR_SIZE, VOLUME_SIZE},
-                 {FUSE_SET_ATTR_ATIME, VOLUME_ATIME},
-                 {FUSE_SET_ATTR_MTIME, VOLUME_MTIME},
-                 {FUSE_SET_ATTR_ATIME_NOW, VOLUME_ATIME_NOW},
-                 {FUSE_SET_ATTR_MTIME_NOW, VOLUME_MTIME_NOW}};
-    struct volume_attr in = {.mode = st->st_mode,
-                             .uid = st->st_uid,
-                             .gid = st->st_gid,
-                             .size = (uint64_t)st->st_size,
-                             .atime_ns = from_timespec(st->st_atim),
-                             .mtime_ns = from_timespec(st->st_mtim)};
-    struct volume_attr out;
-    struct handle *h CLEANUP(handle_unref) = fi && (to_set & FUSE_SET_ATTR_SIZE) ? handle_ref(fi) : NULL;
+    struct volume_attr in, out;
+    const unsigned which = fuse_setattr_decode((const void *)(channel_request() + 1), &in);
+    struct handle *h CLEANUP(handle_unref) = fi && (which & VOLUME_SIZE) ? handle_ref(fi) : NULL;
     struct request r;
-    unsigned which = 0;
-    struct stat synth;
+    struct fuse_attr synth;
     int err = 0;
 
     if (!request_begin_change(&r, req))
@@ -237,13 +210,6 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
             channel_reply_attr(req, &synth, 0);
         return;
     }
-    for (size_t i = 0; i < ARRAY_LEN(flags); i++)
-        if (to_set & flags[i].fuse)
-            which |= flags[i].volume;
-    if (which & VOLUME_ATIME_NOW)
-        which &= ~(unsigned)VOLUME_ATIME;
-    if (which & VOLUME_MTIME_NOW)
-        which &= ~(unsigned)VOLUME_MTIME;
     if ((which & VOLUME_MODE) && (in.mode & S_ISGID))
         permission_prepare_setgid(&r);
     if (h) { /* ftruncate(2) */

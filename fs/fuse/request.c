@@ -255,32 +255,6 @@ void request_error(struct request *r, int err)
         (void)fuse_reply_err(r->req, -err);
 }
 
-/* Nanoseconds are signed in meaning: files may be older than 1970. */
-static struct timespec to_timespec(uint64_t ns)
-{
-    int64_t t = (int64_t)ns, sec = t / 1000000000, nsec = t % 1000000000;
-
-    return nsec < 0 ? (struct timespec){sec - 1, nsec + 1000000000} : (struct timespec){sec, nsec};
-}
-
-void attr_to_stat(const struct volume_attr *a, struct stat *st)
-{
-    *st = (struct stat){
-        .st_ino = a->ino,
-        .st_mode = a->mode,
-        .st_nlink = a->nlink,
-        .st_uid = a->uid,
-        .st_gid = a->gid,
-        .st_rdev = a->rdev,
-        .st_size = (off_t)a->size,
-        .st_blocks = (blkcnt_t)a->blocks,
-        .st_blksize = FS_BLOCK,
-        .st_atim = to_timespec(a->atime_ns),
-        .st_mtim = to_timespec(a->mtime_ns),
-        .st_ctim = to_timespec(a->ctime_ns),
-    };
-}
-
 void request_forget(struct daemon *d, uint64_t node, uint64_t lookups)
 {
     fs_ino ino = node_ids_forget(d->nodes, node, lookups);
@@ -332,7 +306,7 @@ static struct attr_grant prepare_attr(const struct request *r, uint64_t node, st
 
 void request_entry(struct request *r, int err, const struct volume_attr *a)
 {
-    struct fuse_entry_param e = {0};
+    struct fuse_entry_out e = {0};
 
     if (err < 0) {
         request_error(r, err);
@@ -342,19 +316,19 @@ void request_entry(struct request *r, int err, const struct volume_attr *a)
     link_race_await(r, a->ino);
     if (r->name)
         spec_remember(r->d, r->dir, r->name, a->ino, 1);
-    e.ino = enter(r, a);
+    e.nodeid = enter(r, a);
     struct volume_attr now = *a;
     if (now.nlink == 0)
         show_linked(r, &now);
-    struct attr_grant attr = prepare_attr(r, e.ino, &now);
+    struct attr_grant attr = prepare_attr(r, e.nodeid, &now);
     struct dentry_grant dentry = {0};
     if (r->name && S_ISDIR(now.mode) && attr.settled)
         dentry = dentry_cache_grant(r->d->kcache, r->dir, r->name, now.ino);
-    e.attr_timeout = (double)attr.timeout_ns / 1e9;
-    e.entry_timeout = (double)dentry.timeout_ns / 1e9;
-    attr_to_stat(&now, &e.attr);
-    if (!request_end(r) || fuse_reply_entry(r->req, &e) == -ENOENT)
-        request_forget(r->d, e.ino, 1);
+    fuse_time_split(attr.timeout_ns, &e.attr_valid, &e.attr_valid_nsec);
+    fuse_time_split(dentry.timeout_ns, &e.entry_valid, &e.entry_valid_nsec);
+    e.attr = fuse_attr_of(&now);
+    if (!request_end(r) || channel_reply_entry(r->req, &e) == -ENOENT)
+        request_forget(r->d, e.nodeid, 1);
     dentry_cache_sent(r->d->kcache, &dentry);
     attr_cache_sent(r->d->kcache, &attr);
 }
@@ -362,22 +336,20 @@ void request_entry(struct request *r, int err, const struct volume_attr *a)
 bool request_created(struct request *r, const struct volume_attr *a,
                      const struct fuse_file_info *fi)
 {
-    struct fuse_entry_param created = {.ino = enter(r, a)};
+    const uint64_t node = enter(r, a);
+    const struct fuse_attr attr = fuse_attr_of(a);
 
-    mtime_mask_record(r->d->kcache, created.ino, REPLY_OTHER, a);
-    attr_to_stat(a, &created.attr);
+    mtime_mask_record(r->d->kcache, node, REPLY_OTHER, a);
     barrier_note_open(&r->barrier, a->ino, fi->fh);
-    if (request_end(r) && channel_reply_create(r->req, created.ino, &created.attr, fi) != -ENOENT)
+    if (request_end(r) && channel_reply_create(r->req, node, &attr, fi) != -ENOENT)
         return true;
     barrier_forget_open(r->d->barrier, fi->fh);
-    request_forget(r->d, created.ino, 1);
+    request_forget(r->d, node, 1);
     return false;
 }
 
 void request_attr(struct request *r, int err, const struct volume_attr *a)
 {
-    struct stat st;
-
     if (err < 0) {
         request_error(r, err);
         return;
@@ -388,9 +360,9 @@ void request_attr(struct request *r, int err, const struct volume_attr *a)
     if (now.nlink == 0 && link_race_is_linking(r, now.ino))
         show_linked(r, &now);
     struct attr_grant attr = prepare_attr(r, r->node, &now);
-    attr_to_stat(&now, &st);
+    const struct fuse_attr shown = fuse_attr_of(&now);
     channel_set_birth(now.btime_ns);
     if (request_end(r))
-        channel_reply_attr(r->req, &st, (double)attr.timeout_ns / 1e9);
+        channel_reply_attr(r->req, &shown, attr.timeout_ns);
     attr_cache_sent(r->d->kcache, &attr);
 }

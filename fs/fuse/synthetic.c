@@ -27,7 +27,7 @@ struct synth_name {
     struct synth_node node;
     fs_ino st_ino;
     uint64_t size; /* when last asked for, and since when it is so */
-    struct timespec since;
+    uint64_t since_ns;
     unsigned inodes;
     fuse_ino_t newest; /* of these; 0: that one is forgotten */
     GList unused;      /* its link in synth_table.unused, while it has no inode */
@@ -40,7 +40,7 @@ struct synth_inode {
     struct saved_synth_inode *record;
     unsigned readers;      /* handles that are open for reading; with any, the next two count */
     uint64_t size;         /* or SYNTH_PENDING */
-    struct timespec mtime; /* fixed, or the kernel would invalidate the pages */
+    uint64_t mtime_ns; /* fixed, or the kernel would invalidate the pages */
 };
 
 struct synth_handle {
@@ -155,7 +155,7 @@ static struct synth_name *use_name(struct synth_table *t, const struct synth_nam
         n = g_memdup2(found, sizeof(*found));
         n->st_ino = next_number(&t->numbers->last_st_ino);
         n->unused.data = n;
-        (void)clock_gettime(CLOCK_REALTIME, &n->since);
+        n->since_ns = clock_wall_ns();
         g_hash_table_add(t->names, n);
     } else if (!n->inodes) {
         g_queue_unlink(&t->unused, &n->unused);
@@ -207,24 +207,27 @@ static void remove_inode(struct synth_table *t, struct synth_inode *s)
         g_hash_table_remove(t->names, g_queue_pop_head_link(&t->unused)->data);
 }
 
-static struct stat stat_of(const struct synth_name *n, uint64_t size, struct timespec mtime)
+static struct fuse_attr attr_of(const struct synth_name *n, uint64_t size, uint64_t mtime_ns)
 {
-    return (struct stat){.st_ino = n->st_ino,
-                         .st_mode = n->node.mode,
-                         .st_nlink = 1,
-                         .st_uid = n->node.uid,
-                         .st_gid = n->node.gid,
-                         .st_size = (off_t)size,
-                         .st_blocks = (blkcnt_t)((size + 511) / 512), /* or it looks sparse */
-                         .st_blksize = 4096,
-                         .st_atim = mtime,
-                         .st_mtim = mtime,
-                         .st_ctim = mtime};
+    struct fuse_attr attr = fuse_attr_of(&(struct volume_attr){
+        .ino = n->st_ino,
+        .mode = n->node.mode,
+        .nlink = 1,
+        .uid = n->node.uid,
+        .gid = n->node.gid,
+        .size = size,
+        .blocks = (size + 511) / 512, /* or it looks sparse */
+        .atime_ns = mtime_ns,
+        .mtime_ns = mtime_ns,
+        .ctime_ns = mtime_ns});
+
+    attr.blksize = 4096;
+    return attr;
 }
 
 /* The attributes are not cached, so stat(2) asks again, and the last known size will do here. */
 void synth_enter(struct daemon *d, const struct synth_overlay *overlay, fs_ino dir,
-                 const struct synth_node *node, struct fuse_entry_param *ret)
+                 const struct synth_node *node, struct fuse_entry_out *ret)
 {
     struct synth_table *t = d->synthetic;
     const struct synth_name found = {.overlay = overlay, .dir = dir, .node = *node};
@@ -235,11 +238,11 @@ void synth_enter(struct daemon *d, const struct synth_overlay *overlay, fs_ino d
                                 ? g_hash_table_lookup(t->inodes, &n->newest)
                                 : add_inode(t, n);
     s->record->lookups++;
-    *ret = (struct fuse_entry_param){.ino = s->ino, .attr = stat_of(n, n->size, n->since)};
+    *ret = (struct fuse_entry_out){.nodeid = s->ino, .attr = attr_of(n, n->size, n->since_ns)};
     pthread_mutex_unlock(&t->lock);
 }
 
-int synth_lookup(struct daemon *d, fs_ino dir, const char *name, struct fuse_entry_param *ret)
+int synth_lookup(struct daemon *d, fs_ino dir, const char *name, struct fuse_entry_out *ret)
 {
     struct synth_name found;
     int r = ask_overlays(d, dir, name, &found);
@@ -292,11 +295,11 @@ static uint64_t size_now(const struct synth_name *n, const struct volume_caller 
 static void note_size(struct synth_name *n, uint64_t size)
 {
     if (n->size != size)
-        (void)clock_gettime(CLOCK_REALTIME, &n->since);
+        n->since_ns = clock_wall_ns();
     n->size = size;
 }
 
-int synth_getattr(struct request *r, fuse_ino_t ino, struct stat *ret)
+int synth_getattr(struct request *r, fuse_ino_t ino, struct fuse_attr *ret)
 {
     struct synth_table *t = r->d->synthetic;
     struct synth_inode before;
@@ -310,11 +313,11 @@ int synth_getattr(struct request *r, fuse_ino_t ino, struct stat *ret)
     struct synth_inode *s = g_hash_table_lookup(t->inodes, &ino);
     bool pending = s && s->readers && s->size == SYNTH_PENDING;
     if (s && s->readers) {
-        *ret = stat_of(s->name, pending ? 0 : s->size, s->mtime);
+        *ret = attr_of(s->name, pending ? 0 : s->size, s->mtime_ns);
         s->record->discards += pending;
     } else if (s) {
         note_size(s->name, size);
-        *ret = stat_of(s->name, size, s->name->since);
+        *ret = attr_of(s->name, size, s->name->since_ns);
     }
     pthread_mutex_unlock(&t->lock);
     /* The program gets 0, for some would copy a larger size without end. The kernel must keep the size
@@ -336,8 +339,7 @@ static bool add_reader(struct synth_table *t, fuse_ino_t ino, uint64_t size)
     if (s) {
         s->readers++;
         s->size = size;
-        s->mtime = s->name->since;
-        s->record->mtime_ns = (uint64_t)s->mtime.tv_sec * 1000000000 + (uint64_t)s->mtime.tv_nsec;
+        s->mtime_ns = s->record->mtime_ns = s->name->since_ns;
     }
     pthread_mutex_unlock(&t->lock);
     return joins;
@@ -528,7 +530,7 @@ static void restore_inode(struct synth_table *t, struct saved_synth_inode *r)
                                               .slow = r->slow}};
     struct synth_name *n = use_name(t, &found);
     n->st_ino = r->st_ino;
-    insert_inode(t, n, r)->mtime = clock_timespec(r->mtime_ns);
+    insert_inode(t, n, r)->mtime_ns = r->mtime_ns;
 }
 
 struct synth_handle *synth_inherit(struct daemon *d, fuse_ino_t ino, int flags, uint64_t handle)

@@ -4,49 +4,10 @@
 #include <linux/limits.h>
 #include <unistd.h>
 #include "fs/acl/acl.h"
+#include "fs/fuse_attr.h"
 #include "fs/guest/impl.h"
 #include "fs/guest/permissions.h"
 #include "fs/quota/quota.h"
-
-#define SECOND_NS 1000000000
-
-/* Nanoseconds are signed in meaning: files may be older than 1970. */
-static void split_time(uint64_t ns, uint64_t *ret_sec, uint32_t *ret_nsec)
-{
-    int64_t t = (int64_t)ns, sec = t / SECOND_NS, nsec = t % SECOND_NS;
-
-    *ret_sec = (uint64_t)(nsec < 0 ? sec - 1 : sec);
-    *ret_nsec = (uint32_t)(nsec < 0 ? nsec + SECOND_NS : nsec);
-}
-
-/* Clamps to the range that can be stored, 1677 to 2262, as other file systems do. */
-static uint64_t join_time(uint64_t sec, uint32_t nsec)
-{
-    const int64_t most = INT64_MAX / SECOND_NS - 1;
-    int64_t s = (int64_t)sec;
-
-    if (s > most || s < -most)
-        return (uint64_t)((s > 0 ? most : -most) * SECOND_NS);
-    return (uint64_t)(s * SECOND_NS + MIN(nsec, SECOND_NS - 1));
-}
-
-struct fuse_attr fuse_attr_of(const struct volume_attr *a)
-{
-    struct fuse_attr f = {.ino = a->ino,
-                          .size = a->size,
-                          .blocks = a->blocks,
-                          .mode = a->mode,
-                          .nlink = a->nlink,
-                          .uid = a->uid,
-                          .gid = a->gid,
-                          .rdev = a->rdev,
-                          .blksize = FS_BLOCK};
-
-    split_time(a->atime_ns, &f.atime, &f.atimensec);
-    split_time(a->mtime_ns, &f.mtime, &f.mtimensec);
-    split_time(a->ctime_ns, &f.ctime, &f.ctimensec);
-    return f;
-}
 
 static void answer_attr(struct op *r, const struct volume_attr *a)
 {
@@ -126,25 +87,6 @@ int op_stamps(struct op *r)
 
 /* --- setattr ------------------------------------------------------------------------------------ */
 
-static unsigned fields_of(uint32_t valid)
-{
-    static const struct {
-        uint32_t fuse;
-        unsigned volume;
-    } fields[] = {{FATTR_MODE, VOLUME_MODE},   {FATTR_UID, VOLUME_UID},
-                  {FATTR_GID, VOLUME_GID},     {FATTR_SIZE, VOLUME_SIZE},
-                  {FATTR_ATIME, VOLUME_ATIME}, {FATTR_MTIME, VOLUME_MTIME}};
-    unsigned which = 0;
-
-    for (size_t i = 0; i < ARRAY_LEN(fields); i++)
-        which |= valid & fields[i].fuse ? fields[i].volume : 0;
-    if (valid & FATTR_ATIME_NOW)
-        which = (which & ~(unsigned)VOLUME_ATIME) | VOLUME_ATIME_NOW;
-    if (valid & FATTR_MTIME_NOW)
-        which = (which & ~(unsigned)VOLUME_MTIME) | VOLUME_MTIME_NOW;
-    return which;
-}
-
 static int may_set(struct op *r, unsigned which, struct volume_attr *want, bool opened)
 {
     struct volume_attr now;
@@ -159,17 +101,13 @@ int op_setattr(struct op *r)
 {
     const struct fuse_setattr_in *in = &r->in.setattr;
     const uint32_t truncates = FATTR_SIZE | FATTR_KILL_SUIDGID; /* a chown does it for everybody */
-    struct volume_attr want = {.mode = in->mode & 07777,
-                               .uid = in->uid,
-                               .gid = in->gid,
-                               .size = in->size,
-                               .atime_ns = join_time(in->atime, in->atimensec),
-                               .mtime_ns = join_time(in->mtime, in->mtimensec)};
-    unsigned which = fields_of(in->valid);
+    struct volume_attr want;
+    unsigned which = fuse_setattr_decode(in, &want);
     bool opened = (which & VOLUME_SIZE) && (in->valid & FATTR_FH);
     struct handle *h CLEANUP(handle_unref) = NULL; /* of an ftruncate(2) */
     int rc = opened ? handle_find(r, in->fh, O_WRONLY, &h) : 0;
 
+    want.mode &= 07777;
     if (rc == 0 && opened && !h->file)
         rc = -EISDIR;
     if (rc == 0)

@@ -8,6 +8,7 @@
 #include "cluster/base/clock.h"
 #include "fs/coherence.h"
 #include "fs/core/core.h"
+#include "fs/fuse_attr.h"
 #include "fs/guest/impl.h"
 
 /* For all renewals together. An inode may be cached although one of its ancestors is not. */

@@ -13,8 +13,8 @@
 #include "fs/saved/records.h"
 
 /* For how many seconds the kernel may cache: */
-#define CONTENTS_TIMEOUT 86400.0 /* all that is in a snapshot */
-#define SNAPDIR_TIMEOUT  1.0     /* .snap, which a mount with another name for it may hide */
+#define CONTENTS_TIMEOUT 86400 /* seconds, for all that is in a snapshot */
+#define SNAPDIR_TIMEOUT  1     /* .snap, which a mount with another name for it may hide */
 
 #define DELETERS ARRAY_LEN((struct saved_snapdir){0}.deleters)
 
@@ -134,32 +134,32 @@ static bool is_guarded(const struct daemon *d, struct snapdir_key key)
 }
 
 /* Returns its timeout. */
-static double to_stat(const struct daemon *d, struct snapdir_key key, const struct volume_attr *a,
-                      struct stat *ret)
+static uint64_t to_attr(const struct daemon *d, struct snapdir_key key, const struct volume_attr *a,
+                        struct fuse_attr *ret)
 {
-    attr_to_stat(a, ret);
-    ret->st_ino = ino_in_snapshot(key.ino, key.snapshot);
+    *ret = fuse_attr_of(a);
+    ret->ino = ino_in_snapshot(key.ino, key.snapshot);
     return is_guarded(d, key) ? 0 : CONTENTS_TIMEOUT;
 }
 
 /* Takes over the lookup that e counts. */
-static void reply_entry(struct request *r, const struct fuse_entry_param *e)
+static void reply_entry(struct request *r, const struct fuse_entry_out *e)
 {
-    bool sent = request_end(r) && fuse_reply_entry(r->req, e) != -ENOENT;
+    bool sent = request_end(r) && channel_reply_entry(r->req, e) != -ENOENT;
 
-    if (!sent && e->ino)
-        request_forget(r->d, e->ino, 1);
+    if (!sent && e->nodeid)
+        request_forget(r->d, e->nodeid, 1);
 }
 
 static void reply_node(struct request *r, struct snapdir_key key, const struct volume_attr *a,
-                       double timeout)
+                       uint64_t timeout)
 {
     const struct snapdir *s = r->d->snapdir;
-    struct fuse_entry_param e = {.ino = snapdir_nodes_enter(s->nodes, key),
-                                 .generation = s->record->generation,
-                                 .entry_timeout = timeout};
+    struct fuse_entry_out e = {.nodeid = snapdir_nodes_enter(s->nodes, key),
+                               .generation = s->record->generation,
+                               .entry_valid = timeout};
 
-    e.attr_timeout = to_stat(r->d, key, a, &e.attr);
+    e.attr_valid = to_attr(r->d, key, a, &e.attr);
     reply_entry(r, &e);
 }
 
@@ -293,7 +293,7 @@ bool snapdir_intercept(const struct daemon *d, const struct fuse_in_header *h)
 
 static void lookup_diff(struct request *r, fs_ino dir, const char *name)
 {
-    struct fuse_entry_param e;
+    struct fuse_entry_out e;
     struct synth_node node;
     int err = snapdir_diff_lookup(r->d->volume, dir, name, &node);
 
@@ -325,7 +325,7 @@ static void lookup_file(struct request *r, const struct place *dir, const char *
         reply_node(r, (struct snapdir_key){dir->key.root, dir->key.snapshot, a.ino, dir->key.top},
                    &a, CONTENTS_TIMEOUT);
     else if (err == -ENOENT)
-        reply_entry(r, &(struct fuse_entry_param){.entry_timeout = CONTENTS_TIMEOUT});
+        reply_entry(r, &(struct fuse_entry_out){.entry_valid = CONTENTS_TIMEOUT});
     else
         request_error(r, err);
 }
@@ -397,7 +397,7 @@ void snapdir_getattr(struct request *r, fuse_ino_t node)
 {
     struct snapdir_key key;
     struct volume_attr a;
-    struct stat st;
+    struct fuse_attr attr;
     int err = snapdir_nodes_find(r->d->snapdir->nodes, node, &key);
 
     if (err == 0 && key.snapshot && key.ino == key.top)
@@ -408,10 +408,10 @@ void snapdir_getattr(struct request *r, fuse_ino_t node)
         request_error(r, err);
         return;
     }
-    double timeout = to_stat(r->d, key, &a, &st);
+    uint64_t timeout = to_attr(r->d, key, &a, &attr);
     channel_set_birth(a.btime_ns);
     if (request_end(r))
-        channel_reply_attr(r->req, &st, timeout);
+        channel_reply_attr(r->req, &attr, timeout * FUSE_SECOND_NS);
 }
 
 int snapdir_readlink(struct daemon *d, fuse_ino_t node, char *buf)

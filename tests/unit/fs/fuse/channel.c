@@ -50,15 +50,10 @@ void dirty_pages_end(struct dirty_pages_request *r UNUSED)
 {
 }
 
-int fuse_reply_attr(fuse_req_t req UNUSED, const struct stat *st UNUSED, double seconds UNUSED)
-{
-    attr_replies++;
-    return 0;
-}
-
 int fuse_reply_buf(fuse_req_t req UNUSED, const char *p, size_t n)
 {
-    assert_int_equal(n, sizeof(statx_sent));
+    attr_replies += n == sizeof(struct fuse_attr_out);
+    assert_in_range(n, 0, sizeof(statx_sent));
     memcpy(&statx_sent, p, n);
     return 0;
 }
@@ -239,19 +234,19 @@ TEST(a_file_without_a_name_comes_as_a_create)
 
 TEST(a_statx_comes_as_a_getattr_and_is_answered_with_the_birth_time)
 {
-    const struct stat st = {.st_size = 5, .st_mtim = {-1, 7}};
+    const struct fuse_attr attr = {.size = 5, .mtime = (uint64_t)-1, .mtimensec = 7};
     struct fuse_getattr_in in = {0};
 
     assert_int_equal(hear(STATX_OPCODE, &in, sizeof(in)).opcode, FUSE_GETATTR);
     channel_set_birth(UINT64_C(3000000004));
-    channel_reply_attr(NULL, &st, 0.5);
+    channel_reply_attr(NULL, &attr, 500000000);
     assert_int_equal(statx_sent.attr_valid_nsec, 500000000);
     assert_int_equal(statx_sent.stat.stx_size, 5);
     assert_int_equal(statx_sent.stat.stx_mtime.tv_sec, -1);
     assert_int_equal(statx_sent.stat.stx_btime.tv_sec, 3);
     assert_int_equal(attr_replies, 0);
     hear(FUSE_GETATTR, &in, sizeof(in));
-    channel_reply_attr(NULL, &st, 0);
+    channel_reply_attr(NULL, &attr, 0);
     assert_int_equal(attr_replies, 1);
 }
 

@@ -56,11 +56,11 @@ static int lookup(void *ctx, fs_ino dir, const char *name, struct synth_node *re
     return 0;
 }
 
-static struct fuse_entry_param look_and_forget(struct daemon *d, fs_ino dir)
+static struct fuse_entry_out look_and_forget(struct daemon *d, fs_ino dir)
 {
-    struct fuse_entry_param e;
+    struct fuse_entry_out e;
     T_OK(synth_lookup(d, dir << 32, "status", &e));
-    synth_forget(d, e.ino, 1);
+    synth_forget(d, e.nodeid, 1);
     return e;
 }
 
@@ -70,14 +70,14 @@ TEST(a_synthetic_file_keeps_its_number_between_inodes_while_it_is_in_use)
     static const struct synth_ops ops = {.lookup = lookup};
     struct daemon d = {.overlays = {{.ops = &ops}}, .n_overlays = 1};
     T_OK(synth_table_create(&d, &d.synthetic));
-    struct fuse_entry_param used = look_and_forget(&d, 1), unused = look_and_forget(&d, 2);
+    struct fuse_entry_out used = look_and_forget(&d, 1), unused = look_and_forget(&d, 2);
     for (fs_ino dir = 3; dir < 10000; dir++) {
         (void)look_and_forget(&d, dir);
-        struct fuse_entry_param again = look_and_forget(&d, 1);
-        assert_int_not_equal(again.ino, used.ino);
-        assert_int_equal(again.attr.st_ino, used.attr.st_ino);
+        struct fuse_entry_out again = look_and_forget(&d, 1);
+        assert_int_not_equal(again.nodeid, used.nodeid);
+        assert_int_equal(again.attr.ino, used.attr.ino);
     }
-    assert_int_not_equal(look_and_forget(&d, 2).attr.st_ino, unused.attr.st_ino);
+    assert_int_not_equal(look_and_forget(&d, 2).attr.ino, unused.attr.ino);
     synth_table_destroy(d.synthetic);
 }
 
