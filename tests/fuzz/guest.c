@@ -2,19 +2,22 @@
 /*
  * What the mounts of guests ask for. An input is a few requests: each has a byte for its kind, one for the
  * inode and one for the file handle, both of earlier answers, one for the length, and so many bytes. Those
- * are what follows the header; of kind 0 they are all.
+ * are what follows the header; of kind 0 they are all. The handle's byte also puts the last ticket into a request that
+ * takes one.
  */
 #include "tests/fuzz/fuzz.h"
 #include "tests/unit/fs/guest/guest_t.h"
 
-#define REQUESTS_MAX 24
-#define LOCKS_MAX    4 /* one that is refused may wait for a moment */
-#define KNOWN        8
-#define OWN_KINDS    240 /* from this byte on: the mount's own requests */
+#define REQUESTS_MAX     24
+#define LOCKS_MAX        4 /* one that is refused may wait for a moment */
+#define KNOWN            8
+#define OWN_KINDS        240 /* from this byte on: the mount's own requests */
+#define OWN_KIND(opcode) (OWN_KINDS - GUEST_WATCH + (opcode))
 
 struct state {
     struct kernel *k;
     uint64_t nodes[KNOWN], handles[KNOWN];
+    uint64_t ticket;
     unsigned n_nodes, n_handles, locks;
 };
 
@@ -51,6 +54,10 @@ static void learn(struct state *s, uint32_t opcode)
     case FUSE_OPENDIR:
         learn_handle(s, answer, 0);
         break;
+    case GUEST_PARK:
+        if (answer.n >= sizeof(struct guest_parking))
+            s->ticket = get_le64(answer.p);
+        break;
     default:
         break;
     }
@@ -67,6 +74,8 @@ static void ask_one(struct state *s, uint32_t opcode, uint8_t node, uint8_t hand
         memcpy(copy, &s->handles[handle % KNOWN], 8);
     if (opcode >= OWN_KINDS)
         opcode += GUEST_WATCH - OWN_KINDS;
+    if (opcode >= GUEST_RESUME && handle && body.n >= 8)
+        memcpy(copy, &s->ticket, 8);
     if (opcode == GUEST_LEASE && node && body.n >= sizeof(struct guest_lease_in) + 8)
         memcpy(copy + sizeof(struct guest_lease_in), &s->nodes[node % KNOWN], 8);
     if (opcode == FUSE_SETLKW)
@@ -81,6 +90,13 @@ static void ask_one(struct state *s, uint32_t opcode, uint8_t node, uint8_t hand
     learn(s, opcode);
 }
 
+/* Parked files can only come back to this node, whose id is 0. */
+static int ask_no_node(void *ctx UNUSED, uint32_t node UNUSED, struct bytes request UNUSED,
+                       unsigned ms UNUSED, struct enc *ret UNUSED)
+{
+    return -EHOSTUNREACH;
+}
+
 void fuzz_one(struct bytes in)
 {
     struct node n = node_begin();
@@ -88,6 +104,7 @@ void fuzz_one(struct bytes in)
     uint8_t which = dec_u8(&d);
     struct state s = {.k = which & 1 ? &n.ann : &n.lab, .nodes[0] = FUSE_ROOT_ID};
 
+    guests_set_peers(n.guests, &(struct guest_peers){.ask = ask_no_node});
     s.n_nodes = 1;
     s.k->rights.read_only = which & 2;
     for (unsigned i = 0; i < REQUESTS_MAX && d.n > 0; i++) {
@@ -103,7 +120,9 @@ void fuzz_one(struct bytes in)
 static void add(struct enc *e, uint8_t opcode, uint8_t node, const void *fixed, size_t n,
                 const char *name)
 {
-    const uint8_t head[] = {opcode, node, fixed && opcode != FUSE_CREATE && opcode < OWN_KINDS,
+    const bool takes_ticket = opcode >= OWN_KIND(GUEST_RESUME);
+    const uint8_t head[] = {opcode, node,
+                            takes_ticket || (fixed && opcode != FUSE_CREATE && opcode < OWN_KINDS),
                             (uint8_t)(n + (name ? strlen(name) + 1 : 0))};
 
     enc_raw(e, head, sizeof(head));
@@ -120,6 +139,8 @@ void fuzz_seeds(void)
     const struct fuse_lk_in lock = {.lk = {.end = 9, .type = F_WRLCK}};
     const struct fuse_setattr_in set = {.valid = FATTR_MODE | FATTR_SIZE, .mode = 0600, .size = 9};
     const struct fuse_getxattr_in list = {.size = 100};
+    const struct guest_leave_in leave = {.force = true};
+    const struct guest_parking parking = {0};
     const struct {
         struct guest_lease_in in;
         struct guest_lease_item item;
@@ -131,13 +152,26 @@ void fuzz_seeds(void)
         add(&e, FUSE_LOOKUP, 0, NULL, 0, "ann");
         add(&e, FUSE_CREATE, 0, &create, sizeof(create), "f");
         add(&e, FUSE_READ, 1, &read, sizeof(read), NULL);
-        add(&e, OWN_KINDS + GUEST_LEASE - GUEST_WATCH, 1, &lease, sizeof(lease), "ann");
+        add(&e, OWN_KIND(GUEST_LEASE), 1, &lease, sizeof(lease), "ann");
         add(&e, FUSE_SETLK, 1, &lock, sizeof(lock), NULL);
         add(&e, FUSE_SETATTR, 1, &set, sizeof(set), NULL);
         add(&e, FUSE_LISTXATTR, 1, &list, sizeof(list), NULL);
         add(&e, FUSE_RELEASE, 1, &release, sizeof(release), NULL);
         add(&e, FUSE_SYMLINK, 0, "s\0to", 5, NULL);
         add(&e, FUSE_UNLINK, 0, NULL, 0, "f");
+        fuzz_seed(enc_view(&e));
+
+        enc_reset(&e);
+        enc_u8(&e, which);
+        add(&e, FUSE_CREATE, 0, &create, sizeof(create), "f");
+        add(&e, FUSE_CREATE, 0, &create, sizeof(create), "g");
+        add(&e, FUSE_SETLK, 2, &lock, sizeof(lock), NULL);
+        add(&e, FUSE_UNLINK, 0, NULL, 0, "f");
+        add(&e, OWN_KIND(GUEST_PARK), 0, &leave, sizeof(leave), NULL);
+        add(&e, OWN_KIND(GUEST_RESUME), 0, &parking, sizeof(parking), NULL);
+        add(&e, FUSE_READ, 2, &read, sizeof(read), NULL);
+        add(&e, OWN_KIND(GUEST_PARK), 0, &leave, sizeof(leave), NULL);
+        add(&e, OWN_KIND(GUEST_UNPARK), 0, &parking, sizeof(parking), NULL);
         fuzz_seed(enc_view(&e));
     }
 }

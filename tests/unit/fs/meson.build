@@ -98,6 +98,10 @@ foreach name : ['guest', 'guest_damaged', 'guest_fence', 'guest_handover', 'gues
     test('fs-' + name + '-' + pattern, exe, args: [pattern], suite: 'threads', timeout: 120)
   endforeach
 endforeach
+foreach name : ['guest_parking', 'guest_parking_faults']
+  test('fs-' + name, executable('test_fs_' + name, 'guest' / name + '.c', 'guest/parking_t.c',
+    dependencies: guest_fixture_dep), suite: ['unit', 'threads'], timeout: 120)
+endforeach
 test('fs-guest_reconnect', executable('test_fs_guest_reconnect', 'guest/guest_reconnect.c',
   '../../../fs/fuse/relay/binding.c', '../../../fs/fuse/relay/failover.c', '../../../fs/fuse/relay/handover.c',
   '../../../fs/fuse/relay/search.c',
