@@ -66,7 +66,8 @@ static void on_dropped(void *service, uint64_t key, uint64_t mount)
 void guest_moves_wake(struct guest_service *s)
 {
     pthread_mutex_lock(&s->lock);
-    pthread_cond_broadcast(&s->changed);
+    if (s->handing_over) /* else the next tick is soon enough */
+        pthread_cond_broadcast(&s->changed);
     pthread_mutex_unlock(&s->lock);
 }
 

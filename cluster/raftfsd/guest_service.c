@@ -128,7 +128,7 @@ static void carry_out(struct guest_request *q)
     if (q->head.opcode == GUEST_SETTLE && error_of(q, at) == -EREMOTE)
         set_error(q, at, guest_settle_forward(s, q));
     q->ends_mount |= is_departure(q) && error_of(q, at) == 0;
-    q->has_parked = q->ends_mount && q->head.opcode == GUEST_PARK &&
+    q->has_parked = q->head.opcode == GUEST_PARK && error_of(q, at) == 0 &&
                     get_le64(q->answer.p + at + sizeof(struct fuse_out_header)) != 0;
     if (q->head.opcode == GUEST_CONFIRM || q->head.opcode == GUEST_RESUME)
         guest_moves_wake(s);

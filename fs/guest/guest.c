@@ -393,15 +393,21 @@ static struct guest *take_silent(struct guests *all, uint64_t now_ns)
     return found;
 }
 
+/* It refers to one mount at a time, because a parked mount is not given out while anything does. */
 static void sweep_all(struct guests *all, uint64_t now_ns)
 {
     pthread_mutex_lock(&all->lock);
     g_autoptr(GPtrArray) mounts = g_ptr_array_copy(all->mounts, NULL, NULL);
-    for (guint i = 0; i < mounts->len; i++)
-        ((struct guest *)mounts->pdata[i])->refs++;
     pthread_mutex_unlock(&all->lock);
     for (guint i = 0; i < mounts->len; i++) {
         struct guest *g = mounts->pdata[i];
+        pthread_mutex_lock(&all->lock);
+        const bool is_listed = g_ptr_array_find(all->mounts, g, NULL);
+        if (is_listed)
+            g->refs++;
+        pthread_mutex_unlock(&all->lock);
+        if (!is_listed)
+            continue;
         struct op r = {.guest = g, .rights = &g->rights};
         op_act_as(&r, (struct guest_user){0});
         op_begin(&r);

@@ -437,6 +437,7 @@ bool locks_lost(struct guest *g, fs_ino ino);
 bool locks_may_pass(struct guest *g);
 bool locks_release_all(struct op *r);
 void lockers_free(struct op *r);
+unsigned locks_count_files(struct guest *g);
 unsigned locks_count_ranges(struct guest *g, fs_ino ino);
 /* Appends the mount's locks of a file (struct range) and their owners (struct moved_owner). */
 void locks_describe(struct guest *g, fs_ino ino, GArray *ret_owners, GArray *ret_ranges);

@@ -234,6 +234,14 @@ void lockers_free(struct op *r)
 
 /* --- moves to another node ---------------------------------------------------------------------- */
 
+unsigned locks_count_files(struct guest *g)
+{
+    pthread_mutex_lock(&g->all->lock);
+    const unsigned n = g_hash_table_size(g->held);
+    pthread_mutex_unlock(&g->all->lock);
+    return n;
+}
+
 unsigned locks_count_ranges(struct guest *g, fs_ino ino)
 {
     pthread_mutex_lock(&g->all->lock);

@@ -167,7 +167,8 @@ static GArray *choose_files(struct op *r)
 {
     g_autoptr(GPtrArray) handles = handles_by_file(r->guest);
     GArray *files = g_array_new(FALSE, FALSE, sizeof(fs_ino));
-    size_t ranges = 0;
+    unsigned ranges = 0;
+    unsigned reserved = locks_count_files(r->guest); /* places, for the locked files to come */
 
     for (guint i = 0, n; i < handles->len; i += n) {
         struct handle **of_file = (struct handle **)&handles->pdata[i];
@@ -181,16 +182,18 @@ static GArray *choose_files(struct op *r)
                 handle_close(r, of_file[k]->number);
             continue;
         }
-        const size_t with = ranges + locks_count_ranges(r->guest, ino);
+        const unsigned own = locks_count_ranges(r->guest, ino);
+        reserved -= own > 0 && reserved > 0;
+        const bool fits = files->len + (own ? 0 : reserved) < PARKED_FILES_MAX &&
+                          ranges + own <= PARKED_RANGES_MAX;
         const char *why = !is_stored ? "it has lost writes or locks"
-                          : files->len == PARKED_FILES_MAX || with > PARKED_RANGES_MAX
-                              ? "the guest has too many such files or locks"
-                              : obstacle(r, ino);
+                          : !fits    ? "the guest has too many such files or locks"
+                                     : obstacle(r, ino);
         if (why) {
             move_log_loss(r->guest, ino, why);
         } else {
             g_array_append_val(files, ino);
-            ranges = with;
+            ranges += own;
         }
     }
     return files;
