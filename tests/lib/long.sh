@@ -41,7 +41,7 @@ run_part() { # PART
     readme) for system in debian12 debian13; do platform $system readme 'README.md tests/demo.sh'; done ;;
     debian12 | debian13) platform "$1" tests 'README.md man/* tests/*' ;;
     archive) archive_part ;;
-    boot) boot 110 111 270 271 274 287 288 303 320 329 349 ;;
+    boot) boot 110 111 270 271 274 287 288 303 320 329 349 569 ;;
     arm64) arm64 cluster 'tests/demo.sh tests/lib/mixed_cluster.sh' ;;
     arm64-unit) arm64 unit 'tests/unit/* tests/trace/* tests/fuzz/*' ;;
 

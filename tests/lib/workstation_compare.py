@@ -87,6 +87,7 @@ def scramble(name):
         os.chmod(top + name, mode)
         for kind, acl in acls.items():
             os.setxattr(top + name, kind, acl)
+    os.stat(desk)  # no LOOKUP refreshes a mount's root, and the kernel checks ownership by what it has
 
 
 def random_call(name, new):

@@ -5,7 +5,7 @@
 . "$(dirname "$0")/lib.sh"
 need_fuse
 [ "$(id -u)" = 0 ] || skip "run as root, to become ordinary users"
-command -v setpriv >/dev/null || skip "no setpriv"
+command -v setpriv >/dev/null && command -v python3 >/dev/null || skip "no setpriv or python3"
 cluster_start 1
 await_level cluster
 cluster_mount "$T/kv" && mkdir kv/home && install -d -m 700 -o 4001 -g 4001 kv/home/ann || fail "mount"
@@ -29,6 +29,9 @@ for path in notes work work/file; do
 done
 same "$(readlink "/proc/$ann/cwd" "/proc/$ann/fd/3" | xargs)" "$T/desk/ann/work $T/desk/ann/notes" "ann's paths"
 grep -q " $T/desk/ann/work/disk " /proc/self/mounts || fail "the mount below the home is gone"
+# Recent kernels keep the name anyway. There only O_PATH shows that the LOOKUP succeeds, and the next request fails.
+expect_fail python3 -c 'import os; os.fstat(os.open("desk/ann/work", os.O_PATH))' -- "Permission denied" || exit 1
+! grep -q "denied: " "$T/.err" || fail "the LOOKUP has failed"
 
 say "a primary group outside the certificate is logged"
 expect_fail setpriv --reuid=4001 --regid=100 --clear-groups touch desk/ann/new -- "Permission denied" || exit 1

@@ -28,7 +28,7 @@ struct relay_original {
 struct relay_original relay_names_request(struct relay_names *n, struct fuse_in_header *h);
 
 /*
- * A workstation's node refuses a LOOKUP to root, which the kernel lets pass. But when a LOOKUP fails, the kernel drops
+ * A workstation's node refuses a LOOKUP to root, which the kernel lets pass. But when a LOOKUP fails, Linux 6.1 drops
  * the name for all users: getcwd(3) fails in it, and what is mounted below it is detached. So such a LOOKUP succeeds,
  * and the thread's next request about the inode fails instead. That is the check of its permissions, or the call itself.
  */
