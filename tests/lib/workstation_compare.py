@@ -44,7 +44,8 @@ def random_acl():
 def random_caller(owner):
     uid = owner if rng.random() < 0.3 else rng.choice(IDS + [0])
     groups = INSIDE if uid in INSIDE else IDS
-    return uid, rng.choice(groups), rng.sample(groups, rng.randrange(3))
+    keeps_setgid = [] if uid in INSIDE else [NOBODY]  # the kernel clears it where nobody would not
+    return uid, rng.choice(groups), rng.sample(groups, rng.randrange(3)) + keeps_setgid
 
 
 def attempt(caller, call, top):
