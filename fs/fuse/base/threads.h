@@ -26,6 +26,7 @@ struct thread_past {
     struct thread_refusal { /* a LOOKUP that succeeded only for the kernel's sake; ino 0: none */
         uint64_t ino, unique;
         uint32_t uid;
+        bool is_told; /* a request has failed for it */
     } refusal;
 };
 

@@ -120,7 +120,7 @@ bool relay_names_defer_refusal(struct relay_names *n, const struct fuse_in_heade
     if (!is_held || !h->pid)
         return false;
     struct thread_past past = threads_get(n->threads, h->pid);
-    past.refusal = (struct thread_refusal){ino, h->unique, h->uid};
+    past.refusal = (struct thread_refusal){.ino = ino, .unique = h->unique, .uid = h->uid};
     threads_put(n->threads, &past);
     return true;
 }
@@ -131,7 +131,8 @@ static bool is_part_of_walk(uint32_t opcode)
            opcode == FUSE_READLINK;
 }
 
-/* link(2) walks another path in between. unlink(2) and the like name only the parent, for which the node refuses them. */
+/* link(2) walks another path in between, and goes on if the check of the file fails. unlink(2) and the like name only
+ * the parent, for which the node refuses them. */
 bool relay_names_take_refusal(struct relay_names *n, const struct fuse_in_header *h)
 {
     struct thread_past past = threads_get(n->threads, h->pid);
@@ -142,11 +143,12 @@ bool relay_names_take_refusal(struct relay_names *n, const struct fuse_in_header
     const bool has_handle =
         guest_names_handle(h->opcode) || h->opcode == FUSE_READDIR || h->opcode == FUSE_RELEASEDIR;
     const bool is_refused = !has_handle && past.refusal.uid == h->uid &&
+                            (links || !past.refusal.is_told) &&
                             past.refusal.ino == (links ? linked_by(h) : h->nodeid);
-    if (is_refused || !is_part_of_walk(h->opcode)) {
+    past.refusal.is_told |= is_refused;
+    if (!is_part_of_walk(h->opcode))
         past.refusal.ino = 0;
-        threads_put(n->threads, &past);
-    }
+    threads_put(n->threads, &past);
     return is_refused;
 }
 
