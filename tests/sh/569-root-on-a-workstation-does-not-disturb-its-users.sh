@@ -15,7 +15,8 @@ as_ann() { setpriv --reuid=4001 --regid=4001 --clear-groups "$@"; }
 
 tmpfs="$tmpfs $T/desk/ann/work/disk"
 chmod 755 kv/home/ann && mount -t tmpfs disk desk/ann/work/disk && chmod 700 kv/home/ann || fail "mount below the home"
-as_ann sh -c 'exec 3<desk/ann/notes && cd desk/ann/work && echo $$ && exec sleep 600' >pid &
+mkfifo gate && exec 4<>gate || fail "mkfifo"
+as_ann sh -c 'exec 3<desk/ann/notes && cd desk/ann/work && echo $$ && read -r _ <&4' >pid &
 wait_for 20 [ -s pid ] || fail "ann cannot enter her home"
 ann=$(cat pid)
 kill_at_end "$ann"
@@ -38,5 +39,5 @@ expect_fail python3 -c 'import os; os.fstat(os.open("desk/ann/work", os.O_PATH))
 say "a primary group outside the certificate is logged"
 expect_fail setpriv --reuid=4001 --regid=100 --clear-groups touch desk/ann/new -- "Permission denied" || exit 1
 grep -q "lacks the primary group.* uid=4001 gid=100" n1.log || fail "the node does not name the group"
-kill "$ann"
+echo >&4 && wait $! || fail "ann's shell has failed"
 chmod 755 kv/home/ann && umount desk/ann/work/disk || fail "umount"
