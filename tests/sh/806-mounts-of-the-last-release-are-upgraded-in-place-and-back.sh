@@ -2,7 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: fs/fuse fs/saved fs/guest
 # Mounts of the last release restart into the present program, and back while the cluster is at their level. Their open
-# files, buffered writes, locks and marks stay. $STARTED_BY names an earlier release, which has started the mounts.
+# files, buffered writes, locks, marks and waiting requests stay. $STARTED_BY names an earlier release, which has started
+# the mounts.
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/restart.sh"
 if [ -n "${STARTED_BY:-}" ]; then
@@ -72,9 +73,33 @@ restart_mounts() { # BUILD KIND...
         wait_for 20 is_served_by "$name" "$build" || fail "$name does not run the program in $build"
     done
 }
+# On each mount, two programs wait for a lock of the rival. One will get it, and the other a signal.
+start_waiters() {
+    exec 7>>rival/gate && flock 7 || fail "lock the gate"
+    patient='' impatient=''
+    for kind in $kinds; do
+        start_waiter "$kind" && patient="$patient $!"
+        start_waiter "$kind" && impatient="$impatient $!"
+    done
+}
+start_waiter() { # KIND
+    flock --shared "$1/gate" true 5>&- 6<&- 7>&- &
+    kill_at_end $!
+    wait_for 60 is_in_flock $! || fail "no request waits on $1"
+    stat -f "$1" >/dev/null || fail "statfs" # the mount reads requests in order
+}
+is_in_flock() { grep -qE '^[0-9]+ 0x. 0x1 ' "/proc/$1/syscall"; } # by its arguments: a descriptor, and LOCK_SH
+end_waiters() {
+    for waiter in $patient $impatient; do is_in_flock "$waiter" || fail "a restart has ended a wait for a lock"; done
+    for waiter in $impatient; do kill "$waiter" && ! wait "$waiter" 2>/dev/null || fail "end a wait by a signal"; done
+    flock --unlock 7 && exec 7>&- || fail "unlock the gate"
+    for waiter in $patient; do wait "$waiter" || fail "a request that has waited through a restart fails"; done
+}
 restart_into() { # BUILD
+    start_waiters
     # shellcheck disable=SC2086 # they are several
     restart_mounts "$1" $kinds
+    end_waiters
     locks_are $((6 * round)) || fail "$(python3 locked.py) of $((6 * round)) locks are left"
     use_files
 }
