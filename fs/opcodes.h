@@ -12,20 +12,17 @@
 #include "fs/statx.h"
 
 enum opcode_class {
-    OPCODE_HARMLESS = 1 << 0, /* it changes no file or lock, and closes no file */
-    OPCODE_REPEATS = 1 << 1,  /* the next serving process repeats it (fuse/base/slots.h) */
-    OPCODE_RESENT =
-        1 << 2, /* a guest repeats it although it is not harmless, or a lock could stay held */
-    OPCODE_NO_BINDING = 1 << 3, /* a guest's readers send it too, so it waits for no earlier node */
-    OPCODE_CHANGES =
-        1 << 4, /* Ctrl-C ends it only if it certainly has no effect (fuse/base/interrupt.h) */
-    OPCODE_COMPLETES = 1 << 5, /* an earlier change, so Ctrl-C does not end it */
-    OPCODE_FENCED =
-        1 << 6, /* a process may not make it under a lost lock (fuse/base/lock_fence.h) */
+    OPCODE_HARMLESS = 1 << 0,    /* it changes no file or lock, and closes no file */
+    OPCODE_REPEATS = 1 << 1,     /* the next serving process repeats it (fuse/base/slots.h) */
+    OPCODE_RESENT = 1 << 2,      /* a guest repeats it although it is not harmless */
+    OPCODE_NO_BINDING = 1 << 3,  /* a guest's readers send it too, so it waits for no old node */
+    OPCODE_CHANGES = 1 << 4,     /* REQUEST_CHANGES of fuse/base/interrupt.h */
+    OPCODE_COMPLETES = 1 << 5,   /* .. REQUEST_COMPLETES */
+    OPCODE_FENCED = 1 << 6,      /* refused under a lost lock (fuse/base/lock_fence.h) */
     OPCODE_ENDS_LEASES = 1 << 7, /* see guest_ends_leases */
     OPCODE_SILENT = 1 << 8,      /* it gets no reply */
     OPCODE_HANDLE = 1 << 9,      /* its arguments begin with the handle of a regular file */
-    OPCODE_NAME = 1 << 10,       /* a name in its inode follows the fixed part */
+    OPCODE_NAME = 1 << 10,       /* a name in its directory follows the fixed part */
 
     OPCODE_READS = OPCODE_HARMLESS | OPCODE_REPEATS,
     OPCODE_WRITES = OPCODE_CHANGES | OPCODE_FENCED,

@@ -455,7 +455,6 @@ int op_setlkw(struct op *r);
 int op_interrupt(struct op *r);
 int op_destroy(struct op *r);
 
-struct fuse_attr fuse_attr_of(const struct volume_attr *a);
 void op_answer(struct op *r, const void *p, size_t n);
 void op_answer_entry(struct op *r, const struct volume_attr *a); /* takes over a reference */
 void op_answer_made(struct op *r, const struct volume_attr *a);  /* .. takes one */

@@ -34,8 +34,9 @@ struct worker {
     _Atomic bool attempts; /* .. and without the lock */
     bool answered;         /* early, by the back end */
     uint64_t began_ns;
-    uint64_t aborted_ns;            /* by the back end; 0: not yet */
-    uint64_t progress, advanced_ns; /* of the file that a flush waits for, and when that last changed */
+    uint64_t aborted_ns; /* by the back end; 0: not yet */
+    uint64_t progress,
+        advanced_ns; /* of the file that a flush waits for, and when that last changed */
 };
 
 struct back_end {

@@ -31,7 +31,7 @@ struct relay {
     bool debug;
     struct workers pool;
     /* The watcher's: */
-    GArray *due; /* struct relay_due */
+    GArray *due;       /* struct relay_due */
     uint64_t asked_ns; /* for the progress of flushes */
 
     pthread_mutex_t lock;  /* guards what follows */
@@ -84,4 +84,5 @@ struct unlock_barrier *relay_barrier_create(struct relay *r);
 /* Once the session has ended, when no further one begins: cancels the flushes that no request waits for. */
 void relay_cancel_stores(struct relay *r);
 /* relay_unsynced_ask for the request, once it has passed the barrier. The caller does not hold the lock. */
-NODISCARD int relay_barrier_ask(struct relay_request *q, struct buf **ret, struct bytes *ret_answer);
+NODISCARD int relay_barrier_ask(struct relay_request *q, struct buf **ret,
+                                struct bytes *ret_answer);

@@ -9,7 +9,7 @@
 
 enum variant { PLAIN, TRUNCATES, FOR_WRITING, UNLOCKS, OF_MAPPING, VARIANTS };
 
-/* PLAIN also stands for the variants of an opcode that have no row. classify has the letters. */
+/* PLAIN also stands for the variants of an opcode that have no row. `classify` has the letters. */
 static const struct row {
     uint32_t opcode;
     enum variant variant;
