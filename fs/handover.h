@@ -20,8 +20,10 @@
  */
 #pragma once
 
-#include "fs/lock/owners.h"
-#include "fs/lock/range.h"
+#include "fs/volume.h"
+
+struct lock_owners; /* fs/lock/owners.h */
+struct range;       /* fs/lock/range.h */
 
 /* --- file/file.c --- */
 

@@ -132,7 +132,7 @@ allow() { # FOLDER: sets $allowed
             header = quoted[2]; other = folder(header)
             if (other == own || !(other in depth)) next
             if (header ~ /^fs\/lock\/(debt|lost_lock)\.h$/) next # plain values, for guests too
-            if (other == "fs") wrong = at && header !~ /^fs\/(volume|coherence|link|quota_wait)\.h$/
+            if (other == "fs") wrong = at && header !~ /^fs\/(volume|coherence|handover|link|quota_wait)\.h$/
             else wrong = depth[other] < at || header != other substr(other, 3) ".h"
             if (wrong) print FILENAME " includes " header
         }

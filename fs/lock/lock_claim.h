@@ -3,6 +3,7 @@
 #pragma once
 
 #include "fs/handover.h"
+#include "fs/lock/range.h"
 
 /* lock_owners_claim, for owners that are recorded in their table already. */
 NODISCARD int locks_claim(struct volume *v, const struct lock_claim *claim);

@@ -4,6 +4,7 @@
 
 #include "cluster/base/clock.h"
 #include "fs/handover.h"
+#include "fs/lock/lock.h"
 #include "tests/unit/fs/volume_t.h"
 
 #define HANDLE 7
@@ -22,12 +23,12 @@ struct holder_t {
 /* Takes over f, which may be NULL. */
 static inline struct holder_t holder_of(struct volume *v, struct volume_file *f)
 {
-    static _Atomic uint64_t names;
+    static uint64_t names;
     return (struct holder_t){.v = v,
                              .f = f,
                              .ino = f ? volume_file_ino(f) : 0,
                              .session = volume_session(v),
-                             .names = names += OWNERS,
+                             .names = __atomic_add_fetch(&names, OWNERS, __ATOMIC_RELAXED),
                              .owners = lock_owners_create(v, OWNERS),
                              .held = g_array_new(FALSE, FALSE, sizeof(struct range))};
 }
