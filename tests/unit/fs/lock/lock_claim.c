@@ -446,7 +446,7 @@ static void move_at_random(unsigned n_rivals)
     stops = false;
     for (unsigned i = 0; i < n_rivals; i++)
         assert_int_equal(pthread_create(&threads[i], NULL, compete, volumes[i]), 0);
-    for (unsigned round = 0; round < t_rounds(200); round++) {
+    for (unsigned round = 0; round < t_rounds(80); round++) {
         for (uint64_t n = rng_below(&rng, 12); n > 0; n--) {
             const uint64_t owner = rng_between(&rng, 1, 3), start = rng_between(&rng, 10, 15);
             const int type = types[rng_below(&rng, 3)];

@@ -410,25 +410,36 @@ TEST(nor_does_a_mount_that_has_found_the_file_by_a_scan)
 
 /* --- at random ---------------------------------------------------------------------------------- */
 
-/* A new volume asks about the file at once, so each restart brings a question. */
-TEST(the_file_survives_random_moves_and_restarts)
+static uint64_t last_question(void)
+{
+    struct txn t CLEANUP(txn_finish) = {0};
+    txn_get(&t, KEY(key_asked()));
+    T_OK(volume_run_reads(holder.v, &t));
+    return t.reply.reads[0].version;
+}
+
+/* Each new volume finds the file by its scan, and asks about it. */
+TEST(the_file_survives_random_moves_and_restarts_while_all_mounts_ask)
 {
     struct mount *nodes[] = {&old, &next, &slow, &asker};
     struct rng rng = t_rng();
+    uint64_t seen = 0;
     begin();
     next = mount_on(k);
     slow = mount_on(k);
     fake_shuffle(k, true);
     unlink_it();
-    for (unsigned round = 0; round < t_rounds(200); round++) {
+    for (unsigned questions = 0; questions < t_rounds(8);) {
         struct mount *m = nodes[rng_below(&rng, 4)];
-        if (m->v != holder.v && rng_below(&rng, 4) == 0) {
+        if (m->v != holder.v && rng_below(&rng, 16) == 0) {
             unmount(m);
             *m = mount_on(k);
         }
-        if (rng_below(&rng, 2))
-            holder_move(&holder, m->v);
+        holder_move(&holder, m->v);
         check_intact();
+        const uint64_t before = seen;
+        seen = last_question();
+        questions += seen != before;
     }
     check_and_end();
 }
