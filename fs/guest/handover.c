@@ -20,7 +20,10 @@ bool handover_list(struct op *r, struct handle *h)
     if (h->file && (handle_sync(r, h) < 0 || has_failed))
         return false;
     const struct location at = inode_location(r->guest, h->ino);
-    const bool moves = !locks_held(r->guest, h->ino) && links_allow_handover(r->guest, h->ino);
+    struct volume_attr a;
+    const bool is_unlinked = h->file && volume_getattr(r->volume, h->ino, &a) == 0 && a.nlink == 0;
+    const bool moves =
+        !is_unlinked && !locks_held(r->guest, h->ino) && links_allow_handover(r->guest, h->ino);
     const size_t opener_len = op_from_workstation(r) ? sizeof(h->opener) : 0;
     const struct guest_open_file file = {.handle = h->number,
                                          .ino = moves ? h->ino : 0,

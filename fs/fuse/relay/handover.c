@@ -116,8 +116,8 @@ int relay_reopen(struct relay_nodes *n, uint32_t node, struct client_cancel *can
         n->parking.ticket = 0;
         return 0;
     }
-    if (resumes) /* else it might keep the locks for a minute */
-        (void)relay_nodes_tell(n, node, FUSE_DESTROY, BYTES_NONE);
+    /* Else it might keep the mount's place and its locks for a minute. */
+    (void)relay_nodes_tell(n, node, FUSE_DESTROY, BYTES_NONE);
     /* The node may have opened them. Should the mount come back to it after losing another node, they must not work
      * again, as if no data or lock had been lost there. */
     __atomic_add_fetch(&n->mount, 1, __ATOMIC_RELAXED);
@@ -209,7 +209,7 @@ static int say_farewell(struct relay_nodes *n, uint32_t node, bool force, struct
     return r;
 }
 
-/* Keeps the reply for the next node. It is empty if the node had not opened its volume. The lock is held. */
+/* Keeps the reply for the next node. A node of 0.7.0 lists an unlinked file as if it could move. The lock is held. */
 static void take_files(struct relay_nodes *n, uint32_t node, const struct relay_own *q)
 {
     struct dec d = dec_of(enc_view(&q->out));
@@ -239,7 +239,7 @@ bool relay_try_to_leave(struct relay_nodes *n, uint32_t node, bool force)
         return true;
     }
     n->node = 0;
-    n->searching = true;
+    n->searching = n->moves = true;
     bool quiet = await_quiet(n, node);
     pthread_mutex_unlock(&n->lock);
     int r = quiet ? say_farewell(n, node, force, &q) : -ERR_BUSY;
@@ -254,6 +254,7 @@ bool relay_try_to_leave(struct relay_nodes *n, uint32_t node, bool force)
         n->record->node = 0; /* a crash from here on loses the open files */
         find_next(n, node);
     }
+    n->moves = false;
     pthread_cond_broadcast(&n->changed);
     pthread_mutex_unlock(&n->lock);
     enc_finish(&q.out);

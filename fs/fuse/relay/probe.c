@@ -122,9 +122,10 @@ int relay_nodes_probe(struct relay_nodes *n, unsigned ms, struct errmsg *msg)
         return r;
     }
     bool due = was_silent || clock_mono_ns() - n->checked_ns > LOOK_NS || has_slow_request(n);
+    const bool moves = n->moves;
     pthread_mutex_unlock(&n->lock);
     if (!node)
-        return errmsg_set(msg, -ERR_UNREACHABLE, "no node answers");
+        return moves ? 0 : errmsg_set(msg, -ERR_UNREACHABLE, "no node answers");
     if (!due)
         return 0;
     const uint64_t answers = n->answers;
