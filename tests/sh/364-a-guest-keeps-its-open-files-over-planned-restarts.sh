@@ -1,10 +1,11 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: fs/guest
-# A guest's node is drained or restarted: open files go on, but for those with locks or without a name.
+# A guest's node is drained or restarted: open files go on, and so do waits for locks.
 . "$(dirname "$0")/lib.sh"
 need_fuse
 cluster_start 3
+await_level cluster
 cluster_mount "$T/kv" || fail "mount"
 mkdir kv/d
 ctl cert add guest --subtree /d >/dev/null && guest_mount guest -o log="$T/guest.log" || fail "mount a guest"
@@ -21,16 +22,13 @@ first=$(serving)
 ctl node drain "n$first" >drain.txt || fail "drain"
 ! grep guests drain.txt || fail "the guest has not left"
 node_kill "$first"
-for fd in 4 5; do
-    echo lost | expect_fail sh -c "cat >&$fd" -- "Input/output error" || exit 1
-done
-exec 4>&- # until then this shell works under a lost lock
-echo after >&3 || fail "write to the plain file"
+for fd in 3 4 5; do echo after >&$fd || fail "write to descriptor $fd"; done
+! flock -n kv/d/locked true || fail "the lock is free"
 flock -u 6
 wait $waiter || fail "the wait for a lock has not gone on"
 exec 3>&- 4>&- 5>&- 6>&-
-same "$(cat kv/d/plain kv/d/locked | xargs)" "before after before" "the files"
-flock -n kv/d/locked true || fail "the lock is still held"
+same "$(cat kv/d/plain kv/d/locked | xargs)" "before after before after" "the files"
+flock -w 20 kv/d/locked true || fail "the lock is still held"
 node_start_and_meet "$first"
 ctl node resume "n$first" >/dev/null || fail "resume"
 

@@ -109,6 +109,16 @@ same "$(grep -e --restart roll.log)" "    raftfs --restart '/mnt/kv'    # on hos
 same "$(level)" "[$its_level,true]" "the level"
 on 4 "/run/work/first/install --replace && $(grep -e --restart roll.log)" >>setup.log || fail "upgrade the guest"
 
+say "while the level is held, it does not begin if a guest keeps a file locked"
+on 4 'mkfifo /run/unlock && flock /mnt/kv/lock cat /run/unlock' &
+is_reported() { on 1 raftfsctl status --json | grep -q guests_locking; }
+wait_for 60 is_reported || fail "no node reports the lock"
+roll_fails "keeps a file locked" 1 "$next"
+roll_said "Nothing was changed."
+on 4 ': >/run/unlock' && wait $! || fail "unlock"
+is_forgotten() { ! is_reported; }
+wait_for 60 is_forgotten || fail "a node still reports the lock"
+
 say "the archive of the release takes the cluster back, and its raftfsctl takes it forward again"
 roll 1 --install=/run/work/released.tar.gz || fail "the roll back"
 all_run released 1 2 3
@@ -125,13 +135,3 @@ await_well
 before=$(processes 1 2 3)
 roll 1 || fail "the repetition"
 same "$(processes 1 2 3)" "$before" "the processes"
-
-say "it does not begin while a guest keeps a file locked"
-on 4 'mkfifo /run/unlock && flock /mnt/kv/lock cat /run/unlock' &
-is_reported() { on 1 raftfsctl status --json | grep -q guests_locking; }
-wait_for 60 is_reported || fail "no node reports the lock"
-roll_fails "keeps a file locked" 1 "$next"
-roll_said "Nothing was changed."
-on 4 ': >/run/unlock' && wait $! || fail "unlock"
-is_forgotten() { ! is_reported; }
-wait_for 60 is_forgotten || fail "a node still reports the lock"

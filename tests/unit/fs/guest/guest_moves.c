@@ -3,33 +3,222 @@
 #include "tests/unit/fs/guest/failover_t.h"
 
 static uint32_t leaving;    /* the node that the search must pass over */
-static unsigned busy_turns; /* for which nodes refuse the requests of a move */
+static unsigned busy_turns; /* of the requests of a move; nodes refuse two in three */
+static uint32_t failing;    /* the opcode at which `fail` runs, once */
+static void (*fail)(void);
 
 static int as_raftfsd(uint32_t node, uint32_t opcode)
 {
     if (node == leaving && opcode == FUSE_GETATTR)
         return -ERR_STOPPED;
+    if (opcode == failing && fail)
+        TAKE(fail)();
     const bool moves = opcode == GUEST_PARK || opcode == GUEST_LEAVE || opcode == GUEST_RESUME ||
                        opcode == GUEST_REOPEN;
     return moves && busy_turns && busy_turns-- % 3 ? -ERR_BUSY : 0;
 }
 
+static int ask_peer(void *ctx UNUSED, uint32_t node, struct bytes request, unsigned ms UNUSED,
+                    struct enc *answer)
+{
+    if (servers[node].state == STOPPED)
+        return -EHOSTUNREACH;
+    guests_serve_forwarded(servers[node].guests, request, answer);
+    return 0;
+}
+
+static int set_up_old_cluster(void **state)
+{
+    (void)set_up(state);
+    intercept = as_raftfsd;
+    return 0;
+}
+
+static int set_up_parking(void **state)
+{
+    (void)set_up_old_cluster(state);
+    for (uint32_t i = 1; i <= NODES; i++)
+        guests_set_peers(servers[i].guests, &(struct guest_peers){.id = i, .ask = ask_peer});
+    T_OK(k_write(&program, f, fh, "text"));
+    return 0;
+}
+
 static void move(void)
 {
     leaving = relay_nodes_current(nodes);
-    intercept = intercept ?: as_raftfsd;
     assert_true(relay_try_to_leave(nodes, leaving, true));
     guests_tick(servers[leaving].guests, 0);
     leaving = 0;
 }
 
-TEST_WITH(open_files_move_although_the_nodes_are_busy, set_up, tear_down)
+static void fail_over_to(unsigned node)
+{
+    for (unsigned i = 1; i <= NODES; i++)
+        servers[i].state = i == node ? UP : HIDDEN;
+}
+
+static int lock(uint64_t handle, int type)
+{
+    return k_lock(&program, FUSE_SETLK, f, handle, 1, type);
+}
+
+static int read_through(uint64_t handle)
+{
+    const struct fuse_read_in in = {.fh = handle, .size = 4};
+
+    return ASK(&program, FUSE_READ, f, &in, NULL);
+}
+
+static bool is_locked(void)
+{
+    struct kernel rival = kernel_of(&observer, "/home", 99);
+    uint64_t handle;
+
+    T_OK(k_open(&rival, (uint64_t)T_COUNT(k_lookup(&rival, TOP, "f")), O_RDWR, &handle));
+    const int r = k_lock(&rival, FUSE_SETLK, f, handle, 1, F_WRLCK);
+    T_OK(ASK_OF(&rival, FUSE_DESTROY, TOP, NULL));
+    kernel_end(&rival);
+    return r == -EAGAIN;
+}
+
+/* Only a lost lock keeps the mount from opening the file again. */
+static void expect_lost_lock(uint64_t handle)
+{
+    uint64_t another;
+
+    T_ERRNO(EIO, read_through(handle));
+    T_ERRNO(EIO, k_open(&program, f, O_RDONLY, &another));
+}
+
+TEST_WITH(open_files_move_although_the_nodes_are_busy, set_up_old_cluster, tear_down)
 {
     T_OK(k_write(&program, f, fh, "text"));
     busy_turns = 8;
     move();
     assert_int_equal(relay_nodes_current(nodes), 2);
     assert_string_equal(k_read(&program, f, fh), "text");
+}
+
+TEST_WITH(without_parking_a_drain_waits_for_a_lock_and_a_stop_loses_it, set_up_old_cluster,
+          tear_down)
+{
+    T_OK(lock(fh, F_WRLCK));
+    assert_false(relay_try_to_leave(nodes, 1, false));
+    T_OK(read_through(fh));
+    move();
+    expect_lost_lock(fh);
+}
+
+TEST_WITH(a_lock_moves_there_and_back_across_restarts, set_up_parking, tear_down)
+{
+    T_OK(lock(fh, F_WRLCK));
+    for (unsigned i = 0; i < 3; i++) {
+        busy_turns = 5;
+        move();
+        assert_int_equal(nodes->left_behind, 0);
+        restart_process();
+        assert_true(is_locked());
+        T_OK(k_write(&program, f, fh, "more"));
+    }
+    T_OK(lock(fh, F_UNLCK));
+    assert_false(is_locked());
+}
+
+TEST_WITH(a_drain_does_not_wait_for_a_lock_that_can_move, set_up_parking, tear_down)
+{
+    T_OK(lock(fh, F_WRLCK));
+    leaving = 1;
+    assert_true(relay_try_to_leave(nodes, 1, false));
+    leaving = 0;
+    T_OK(read_through(fh));
+}
+
+/* Nodes 1 and 2 have it open, and the mount is at the latter. */
+static uint64_t reopen_and_lock(void)
+{
+    uint64_t reader;
+
+    T_OK(k_flush(&program, f, fh, 1));
+    T_OK(k_open(&program, f, O_RDONLY, &reader));
+    fail_over_to(2);
+    T_OK(lock(reader, F_RDLCK));
+    servers[3].state = UP;
+    return reader;
+}
+
+TEST_WITH(a_reopened_reader_keeps_its_lock, set_up_parking, tear_down)
+{
+    const uint64_t reader = reopen_and_lock();
+
+    move();
+    assert_string_equal(k_read(&program, f, reader), "text");
+    assert_true(is_locked());
+}
+
+TEST_WITH(a_move_does_not_hide_the_loss_of_an_earlier_failover, set_up_parking, tear_down)
+{
+    const uint64_t reader = reopen_and_lock();
+
+    fail_over_to(1);
+    T_OK(ASK_OF(&program, FUSE_UNLINK, TOP, "f")); /* so that node 1 parks it */
+    servers[3].state = UP;
+    move();
+    T_ERRNO(EIO, read_through(reader));
+}
+
+static void lose_reply(void)
+{
+    holds_reply = true;
+}
+
+TEST_WITH(a_lost_reply_of_the_next_node_loses_and_frees_the_lock, set_up_parking, tear_down)
+{
+    uint64_t plain;
+    const uint64_t g = (uint64_t)T_COUNT(k_create(&program, TOP, "g", 0644, &plain));
+
+    T_OK(lock(fh, F_WRLCK));
+    failing = GUEST_RESUME;
+    fail = lose_reply;
+    move();
+    assert_int_equal(nodes->left_behind, 1);
+    assert_false(is_locked());
+    expect_lost_lock(fh);
+    T_ERRNO(EIO, k_write(&program, g, plain, "text")); /* its holder is fenced */
+    assert_string_equal(k_read(&program, g, plain), "");
+}
+
+TEST_WITH(a_lost_reply_of_the_old_node_loses_the_lock, set_up_parking, tear_down)
+{
+    T_OK(lock(fh, F_WRLCK));
+    failing = GUEST_PARK;
+    fail = lose_reply;
+    move();
+    expect_lost_lock(fh);
+}
+
+static void lose_request(void)
+{
+    delays = true;
+}
+
+TEST_WITH(a_lost_request_to_the_next_node_is_repeated, set_up_parking, tear_down)
+{
+    T_OK(lock(fh, F_WRLCK));
+    failing = GUEST_RESUME;
+    fail = lose_request;
+    move();
+    T_OK(k_write(&program, f, fh, "more"));
+    assert_true(is_locked());
+}
+
+TEST_WITH(without_a_next_node_the_lock_is_freed_and_a_restart_reports_it, set_up_parking, tear_down)
+{
+    T_OK(lock(fh, F_WRLCK));
+    fail_over_to(1);
+    move();
+    assert_false(is_locked());
+    restart_process();
+    expect_lost_lock(fh);
 }
 
 T_MAIN()
