@@ -328,6 +328,23 @@ TEST_WITH(an_error_does_not_wait_forever_for_the_rewrite_of_another_program, set
     expect_rewrite_to_succeed(&program);
 }
 
+/* --- a return to a node that still has the mount --- */
+
+TEST_WITH(a_lost_lock_that_was_closed_elsewhere_does_not_block_its_file, set_up, tear_down)
+{
+    T_OK(k_lock(&program, FUSE_SETLK, f, fh, 1, F_WRLCK));
+    servers[1].state = STOPPED;
+    expire(NULL);
+    T_OK(k_release(&program, f, fh));
+    (void)make_dir(servers[1].m.v, FS_ROOT, "under the next session");
+    servers[1].state = UP;
+    servers[2].state = STOPPED;
+    T_COUNT(k_lookup(&program, TOP, "f"));
+    T_OK(k_open(&program, f, O_RDWR, &fh));
+    T_OK(k_write(&program, f, fh, "new"));
+    assert_int_equal(relay_nodes_current(nodes), 1);
+}
+
 /* --- a rename whose answer is lost --- */
 
 /* Node 1 has the request in its socket. `meanwhile` runs before the next message arrives. */
