@@ -238,8 +238,27 @@ int relay_check(struct relay_nodes *n, uint32_t node, unsigned ms, struct client
 
 /* --- looking for one --- */
 
+static uint64_t bit_of(uint32_t node)
+{
+    return UINT64_C(1) << node % 64; /* a collision costs only a number */
+}
+
+/* Files that were closed meanwhile are still open on a node that has missed that, and their locks would block the mount
+ * for as long as it stays. So it returns as a new one, and the earlier one expires. The lock is held. */
+static void prepare_return(struct relay_nodes *n, uint32_t node)
+{
+    if (node == n->last || !(n->left & bit_of(node)))
+        return;
+    n->left = 0;
+    n->binding.record->usable = false;
+    __atomic_add_fetch(&n->mount, 1, __ATOMIC_RELAXED);
+}
+
 void relay_found(struct relay_nodes *n, uint32_t node, bool moved)
 {
+    prepare_return(n, node);
+    if (n->served && !moved && node != n->last)
+        n->left |= bit_of(n->last);
     if (moved && n->left_behind)
         log_event(LOG_WARN,
                   "served by=n%u instead=n%u: open files go on, except %u with locks or without "
@@ -287,8 +306,12 @@ int relay_search_for_all(struct relay_nodes *n, struct client_cancel *cancel, in
     n->searching = true;
     pthread_mutex_unlock(&n->lock);
     int r = relay_search(n, 0, cancel, &choice, msg);
-    if (r == 0 && has_open_files)
+    if (r == 0 && has_open_files) {
+        pthread_mutex_lock(&n->lock);
+        prepare_return(n, choice.node);
+        pthread_mutex_unlock(&n->lock);
         r = relay_reopen(n, choice.node, cancel, msg);
+    }
     if (choice.met_full_node && has_served)
         log_limited(LOG_WARN, "no room", "no node has room: operations wait why=\"%s\"", msg->text);
     if (r == -ERR_UNREACHABLE || r == -RELAY_FULL)

@@ -47,6 +47,7 @@ struct relay_nodes {
     pthread_cond_t changed;
     uint32_t node;  /* that is asked; 0: none is known to work */
     uint32_t last;  /* that was */
+    uint64_t left;  /* a bit for each node that may still have files under this mount's number */
     bool served;    /* .. once */
     bool searching; /* or leaving a node: one thread does that for all */
     int refused;    /* all nodes said this, at that time */
