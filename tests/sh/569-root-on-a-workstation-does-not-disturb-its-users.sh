@@ -30,6 +30,9 @@ for path in notes work work/file; do
 done
 chmod 666 kv/home/ann/notes && chmod 777 kv/home || fail "chmod"
 expect_fail link desk/ann/notes desk/copy -- "Permission denied" || exit 1
+# chgrp(1) would stat it first.
+chown 65534 kv/home/ann/notes || fail "chown"
+expect_fail python3 -c 'import os; os.chown("desk/ann/notes", -1, 65534)' -- "Permission denied" || exit 1
 same "$(readlink "/proc/$ann/cwd" "/proc/$ann/fd/3" | xargs)" "$T/desk/ann/work $T/desk/ann/notes" "ann's paths"
 grep -q " $T/desk/ann/work/disk " /proc/self/mounts || fail "the mount below the home is gone"
 # Recent kernels keep the name anyway. There only O_PATH shows that the LOOKUP succeeds, and the next request fails.
