@@ -145,7 +145,8 @@ bool relay_names_take_refusal(struct relay_names *n, const struct fuse_in_header
     const bool is_refused = !has_handle && past.refusal.uid == h->uid &&
                             (links || !past.refusal.is_told) &&
                             past.refusal.ino == (links ? linked_by(h) : h->nodeid);
-    past.refusal.is_told |= is_refused;
+    /* chown(2) and the audit of a path read security.capability first, and ignore an error. */
+    past.refusal.is_told |= is_refused && h->opcode != FUSE_GETXATTR;
     if (!is_part_of_walk(h->opcode))
         past.refusal.ino = 0;
     threads_put(n->threads, &past);

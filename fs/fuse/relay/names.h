@@ -28,9 +28,10 @@ struct relay_original {
 struct relay_original relay_names_request(struct relay_names *n, struct fuse_in_header *h);
 
 /*
- * A workstation's node refuses a LOOKUP to root, which the kernel lets pass. But when a LOOKUP fails, Linux 6.1 drops
- * the name for all users: getcwd(3) fails in it, and what is mounted below it is detached. So such a LOOKUP succeeds,
- * and the thread's next request about the inode fails instead. That is the check of its permissions, or the call itself.
+ * A workstation's node refuses a LOOKUP to root, which the kernel lets pass. But when a LOOKUP fails, Linux up to at least
+ * 6.14 drops the name for all users (fuse_dentry_revalidate): getcwd(3) fails in it, and what is mounted below it is
+ * detached. So such a LOOKUP succeeds, and the thread's next request about the inode fails instead. That is the check of
+ * its permissions, or the call itself.
  */
 /* For a translated LOOKUP that has found this inode. False: the LOOKUP itself must fail, as the kernel has no name to lose. */
 NODISCARD bool relay_names_defer_refusal(struct relay_names *n, const struct fuse_in_header *h,
