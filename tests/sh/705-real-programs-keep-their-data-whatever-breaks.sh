@@ -1,9 +1,9 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: fs
-# PostgreSQL, SQLite, git, Redis, ext4, write-then-rename and a locked job run on each kind of mount while mounts crash, sessions end,
-# nodes die or get slow, and space runs out. They never answer wrongly, lose a durable commit, or stay broken, and they see
-# an error only where raftfs(7) names a loss or an error.
+# PostgreSQL, SQLite, git, Redis, ext4, write-then-rename, a locked job and a browser run on each kind of mount while mounts crash,
+# sessions end, nodes die, restart or get slow, and space runs out. They never answer wrongly, lose a durable commit, or stay broken,
+# and they see an error only where raftfs(7) names a loss or an error.
 # See "Real programs" in tests/README.md. The servers are the installed ones, or those that run.sh has unpacked.
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/namespaces.sh"
@@ -27,9 +27,9 @@ PATH=$PATH:/usr/sbin:$bin/../redis/usr/bin:$top/build/redis/usr/bin
 ! runs ext4 || [ -w /dev/loop-control ] || skip "no loop devices"
 
 seed=$RAFTFS_SEED
-# The short form gives each lane each of seven quick faults.
-[ -n "${RAFTFS_FAULTS:-}" ] || : "${RAFTFS_KINDS=$(by_tier crash,evict-rival,signals,shard-move,kill-job,cancel-query,takeover '')}"
-: "${RAFTFS_FAULTS:=$(by_tier 21 200)}" "${RAFTFS_MOUNTS:=ordinary,writeback,guest}"
+# The short form gives each lane each of eight quick faults.
+[ -n "${RAFTFS_FAULTS:-}" ] || : "${RAFTFS_KINDS=$(by_tier crash,evict-rival,signals,shard-move,kill-job,cancel-query,takeover,planned-restart '')}"
+: "${RAFTFS_FAULTS:=$(by_tier 24 200)}" "${RAFTFS_MOUNTS:=ordinary,writeback,guest}"
 export RAFTFS_KINDS
 say "replay: RAFTFS_SEED=$seed RAFTFS_FAULTS=$RAFTFS_FAULTS RAFTFS_MOUNTS='$RAFTFS_MOUNTS'" \
     "RAFTFS_KINDS='${RAFTFS_KINDS:-}' RAFTFS_PROGRAMS='${RAFTFS_PROGRAMS:-}' RAFTFS_MBIT=${RAFTFS_MBIT:-} sh $0"

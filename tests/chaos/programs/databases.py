@@ -1,12 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """SQLite, PostgreSQL and Redis. Their caches are smaller than their data, or they restart, so they read what they wrote."""
 import contextlib
+import fcntl
 import glob
 import os
 import re
 import socket
 import sqlite3
 import struct
+import tempfile
 
 from program import BRANCHES, WRITERS, Busy, Error, Program, Wrong, balances, expect, overwrite, run, transfer
 
@@ -112,6 +114,39 @@ class Sqlite(Bank):
     def after_error(self):
         if self.connection and self.connection.in_transaction:
             self.sql("rollback")
+
+
+class Browser(Sqlite):
+    """For all its life it keeps its database and its log locked, and two files without a name open."""
+
+    MODES = {"browser": ("truncate", "full")}
+    drafts = None  # the temporary files, with their texts
+
+    def start(self):
+        self.log = open(f"{self.data}/log", "ab", buffering=0)
+        fcntl.flock(self.log, fcntl.LOCK_EX)
+        self.sql("pragma locking_mode = exclusive")
+        super().start()
+
+    def commit(self, number):
+        if not self.drafts:
+            unlinked = tempfile.NamedTemporaryFile(dir=self.data, buffering=0, delete=False)
+            os.unlink(unlinked.name)
+            self.drafts = dict.fromkeys((unlinked, tempfile.TemporaryFile(dir=self.data, buffering=0)), b"")
+        line = b"%09d\n" % number
+        for draft, text in self.drafts.items():
+            expect(os.pread(draft.fileno(), 100, 0), text, "a temporary file")
+            os.pwrite(draft.fileno(), line, 0)
+            self.drafts[draft] = line
+        self.log.write(line)
+        return super().commit(number)
+
+    def after_error(self):
+        drafts, self.drafts = self.drafts, None
+        for draft in drafts or ():
+            with contextlib.suppress(OSError):
+                draft.close()
+        super().after_error()
 
 
 def connect_to(path):

@@ -14,13 +14,13 @@ import threading
 import time
 import traceback
 
-from databases import Postgres, Redis, Sqlite
+from databases import Browser, Postgres, Redis, Sqlite
 from files import Bulk, Ext4, Git, Rename
 from locked_job import LockedJob
 from program import OWNER, RIVAL, Busy, Error, Wrong, load, tell
 
-PROGRAMS = {"postgres": Postgres, **dict.fromkeys(Sqlite.MODES, Sqlite), "git": Git, "redis": Redis, "ext4": Ext4,
-            "rename": Rename, "locked-job": LockedJob, "bulk": Bulk}
+PROGRAMS = {"postgres": Postgres, **dict.fromkeys(Sqlite.MODES, Sqlite), "browser": Browser, "git": Git, "redis": Redis,
+            "ext4": Ext4, "rename": Rename, "locked-job": LockedJob, "bulk": Bulk}
 
 
 def rest(program, fault):

@@ -2,6 +2,7 @@
 """The faults of a lane. Each is a method, which returns when the fault is over."""
 import concurrent.futures
 import contextlib
+import fcntl
 import os
 import random
 import shutil
@@ -24,10 +25,10 @@ from report import PATIENCE, eventually, require
 WEIGHTS = {"crash": 14, "restart": 3, "remount": 2, "evict": 8, "evict-rival": 6, "timeout": 2, "timeout-rival": 1,
            "lost-answers": 4, "rival": 1, "node": 3, "all-nodes": 1, "failover": 5, "signals": 6, "shard-move": 4,
            "full-disk": 2, "quota": 3, "slow-link": 2, "slow-disk": 2, "flapping-link": 1, "flapping-disk": 1,
-           "kill-job": 4, "cancel-query": 3, "takeover": 2, "timeout-takeover": 1}
+           "kill-job": 4, "cancel-query": 3, "takeover": 2, "timeout-takeover": 1, "planned-restart": 5}
 # For these faults raftfs(7) names neither a loss nor an error.
 HARMLESS = {"guest": {"restart", "rival", "node", "signals", "shard-move", "kill-job", "cancel-query",
-                      "slow-link", "slow-disk", "flapping-link", "flapping-disk"}}
+                      "slow-link", "slow-disk", "flapping-link", "flapping-disk", "planned-restart"}}
 HARMLESS["writeback"] = HARMLESS["guest"] | {"all-nodes"}
 HARMLESS["ordinary"] = HARMLESS["writeback"] | {"timeout", "lost-answers"}
 RIVALS = "sqlite-delete", "sqlite-truncate", "sqlite-persist"
@@ -340,6 +341,30 @@ class Injector:
 
     def failover(self):
         self.kill_nodes([self.mount.node()])
+
+    def restart_node(self, node, drains):
+        if drains:
+            self.cluster.ctl("node", "drain", f"n{node}")
+        self.cluster.end_node(node, kill=False)
+        self.release()
+        self.cluster.start_node(node)
+        if drains:
+            eventually(lambda: self.cluster.ctl("node", "resume", f"n{node}"))
+
+    def planned_restart(self):
+        """Of the guest's node, or of any. Meanwhile another mount tries to lock the browser's log."""
+        node, drains = self.mount.node() or self.random.choice(list(self.cluster.nodes)), self.random.random() < 0.5
+        self.aim()
+        self.lane.note(f"n{node} is {'drained and ' * drains}restarted")
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            restart = pool.submit(self.restart_node, node, drains)
+            while not within(0.05, restart.done):
+                for s in self.services_of("browser"):
+                    with open(f"{self.lane.other.top}/{s.directory}/log") as log, contextlib.suppress(BlockingIOError):
+                        fcntl.flock(log, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                        s.wrong = "another mount has got the lock of its log"
+            restart.result()
+        self.cluster.await_health()
 
     @contextlib.contextmanager
     def load(self):
