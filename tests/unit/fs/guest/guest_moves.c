@@ -159,8 +159,10 @@ TEST_WITH(a_move_does_not_hide_the_loss_of_an_earlier_failover, set_up_parking, 
 {
     const uint64_t reader = reopen_and_lock();
 
+    restart_process(); /* so that it returns under the same number */
     fail_over_to(1);
-    T_OK(ASK_OF(&program, FUSE_UNLINK, TOP, "f")); /* so that node 1 parks it */
+    T_ERRNO(ENOENT, (int)k_lookup(&program, TOP, "absent")); /* it notices nothing */
+    T_OK(ASK_OF(&observer.lab, FUSE_UNLINK, TOP, "f"));      /* so that node 1 parks it */
     servers[3].state = UP;
     move();
     T_ERRNO(EIO, read_through(reader));
