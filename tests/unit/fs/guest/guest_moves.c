@@ -168,6 +168,60 @@ TEST_WITH(a_move_does_not_hide_the_loss_of_an_earlier_failover, set_up_parking, 
     T_ERRNO(EIO, read_through(reader));
 }
 
+TEST_WITH(a_reader_keeps_a_lock_that_it_takes_just_after_a_return, set_up_parking, tear_down)
+{
+    const uint64_t reader = reopen_and_lock();
+    int error;
+
+    T_OK(lock(reader, F_UNLCK));
+    fail_over_to(1);
+    T_OK(lock(reader, F_RDLCK));
+    T_OK(relay_check(nodes, 1, CHECK_MS, NULL, &error, NULL));
+    T_OK(read_through(reader));
+}
+
+TEST_WITH(a_reader_keeps_such_a_lock_if_the_probe_has_chosen_the_node, set_up_parking, tear_down)
+{
+    const uint64_t reader = reopen_and_lock();
+    int error;
+
+    T_OK(lock(reader, F_UNLCK));
+    fail_over_to(1);
+    pthread_mutex_lock(&nodes->lock);
+    relay_found(nodes, 1, false);
+    pthread_mutex_unlock(&nodes->lock);
+    T_OK(lock(reader, F_RDLCK));
+    T_OK(relay_check(nodes, 1, CHECK_MS, NULL, &error, NULL));
+    T_OK(read_through(reader));
+}
+
+TEST_WITH(a_return_frees_the_locks_of_the_earlier_stay, set_up_parking, tear_down)
+{
+    T_OK(lock(fh, F_WRLCK));
+    fail_over_to(2);
+    T_COUNT(k_lookup(&program, TOP, "f"));
+    fail_over_to(1);
+    expect_lost_lock(fh);
+    assert_false(is_locked());
+}
+
+TEST_WITH(a_lock_moves_into_the_place_of_an_earlier_stay, set_up_parking, tear_down)
+{
+    const uint64_t reader = reopen_and_lock();
+
+    for (uint64_t number = 100; number < 100 + GUESTS_MAX_OF_KEY - 1; number++) {
+        struct kernel neighbour = kernel_of(&observer, "/home", number);
+        neighbour.guests = servers[1].guests;
+        T_OK(ASK_OF(&neighbour, FUSE_STATFS, TOP, NULL));
+        kernel_end(&neighbour);
+    }
+    servers[1].state = UP;
+    servers[3].state = HIDDEN;
+    move();
+    assert_int_equal(relay_nodes_current(nodes), 1);
+    T_OK(read_through(reader));
+}
+
 static void lose_reply(void)
 {
     holds_reply = true;
