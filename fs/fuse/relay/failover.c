@@ -244,19 +244,43 @@ static uint64_t bit_of(uint32_t node)
 }
 
 /* Files that were closed meanwhile are still open on a node that has missed that, and their locks would block the mount
- * for as long as it stays. So it returns as a new one, and the earlier one expires. The lock is held. */
-static void prepare_return(struct relay_nodes *n, uint32_t node)
+ * for as long as it stays. So it returns as a new one. The lock is held, for both. */
+static bool is_return(const struct relay_nodes *n, uint32_t node)
 {
-    if (node == n->last || !(n->left & bit_of(node)))
-        return;
+    return node != n->last && (n->left & bit_of(node));
+}
+
+/* The node must be checked again before it gets a request: the mount needs a place, and has to ask for file states. */
+static void renumber(struct relay_nodes *n)
+{
     n->left = 0;
     n->binding.record->usable = false;
     __atomic_add_fetch(&n->mount, 1, __ATOMIC_RELAXED);
 }
 
+/* By the thread that searches. Ending the earlier mount frees its locks, and its place for the new one. */
+static int prepare_return(struct relay_nodes *n, struct relay_choice *choice,
+                          struct client_cancel *cancel, struct errmsg *msg)
+{
+    pthread_mutex_lock(&n->lock);
+    const bool returns = is_return(n, choice->node);
+    pthread_mutex_unlock(&n->lock);
+    if (!returns)
+        return 0;
+    (void)relay_nodes_tell(n, choice->node, FUSE_DESTROY, BYTES_NONE);
+    pthread_mutex_lock(&n->lock);
+    renumber(n);
+    pthread_mutex_unlock(&n->lock);
+    const int r = relay_check(n, choice->node, CHECK_MS, cancel, &choice->error, msg);
+    return r == 0 || r == -ERR_CANCELED ? r : -ERR_UNREACHABLE;
+}
+
 void relay_found(struct relay_nodes *n, uint32_t node, bool moved)
 {
-    prepare_return(n, node);
+    const bool needs_check = is_return(n, node); /* the probe has chosen it */
+
+    if (needs_check)
+        renumber(n);
     if (n->served && !moved && node != n->last)
         n->left |= bit_of(n->last);
     if (moved && n->left_behind)
@@ -275,7 +299,8 @@ void relay_found(struct relay_nodes *n, uint32_t node, bool moved)
         log_event(LOG_INFO, "served by=n%u", node);
     g_bytes_unref(TAKE(n->open_files));
     n->served = true;
-    n->node = n->last = node;
+    n->last = node;
+    n->node = needs_check ? 0 : node; /* a search begins with the last one */
     n->arrivals++;
     n->record->mount = __atomic_load_n(&n->mount, __ATOMIC_RELAXED);
     saved_order();
@@ -306,12 +331,10 @@ int relay_search_for_all(struct relay_nodes *n, struct client_cancel *cancel, in
     n->searching = true;
     pthread_mutex_unlock(&n->lock);
     int r = relay_search(n, 0, cancel, &choice, msg);
-    if (r == 0 && has_open_files) {
-        pthread_mutex_lock(&n->lock);
-        prepare_return(n, choice.node);
-        pthread_mutex_unlock(&n->lock);
+    if (r == 0)
+        r = prepare_return(n, &choice, cancel, msg);
+    if (r == 0 && has_open_files)
         r = relay_reopen(n, choice.node, cancel, msg);
-    }
     if (choice.met_full_node && has_served)
         log_limited(LOG_WARN, "no room", "no node has room: operations wait why=\"%s\"", msg->text);
     if (r == -ERR_UNREACHABLE || r == -RELAY_FULL)
