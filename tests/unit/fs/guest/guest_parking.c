@@ -587,4 +587,41 @@ MOVE_TEST(a_file_whose_ranges_do_not_all_fit_stays_behind)
     assert_int_equal(sum_of_state(&files).n_ranges, fit * each);
 }
 
+/* --- slow disks: a move has no time for a write after each other --- */
+
+static void await_another_claim(void *arg UNUSED)
+{
+    T_EVENTUALLY(guests_count_locking(servers[2].guests, UINT64_MAX, false) == 1);
+}
+
+MOVE_TEST(a_claim_does_not_wait_for_that_of_another_file)
+{
+    lock_file();
+    add_file(1);
+    const struct luggage l = park(&ann);
+    fake_before_write(servers[2].m.v->client, 1, await_another_claim, NULL);
+    assert_int_equal(resume(&ann, l, 2), 2);
+}
+
+MOVE_TEST(the_old_node_sends_no_unlock_for_what_has_moved)
+{
+    lock_file();
+    assert_int_equal(resume(&ann, park(&ann), 2), 1);
+    const unsigned writes = fake_writes(servers[1].m.v->client);
+    tick_after(1, 0);
+    assert_int_equal(guests_count_parked(servers[1].guests), 0);
+    assert_int_equal(fake_writes(servers[1].m.v->client), writes);
+    assert_false(volume_is_open(servers[1].m.v, f));
+}
+
+MOVE_TEST(the_next_node_needs_no_recall)
+{
+    for (unsigned i = 0; i < 20; i++)
+        T_OK(k_lock(&ann, FUSE_SETLK, f, fh, OWNER, i % 2 ? F_WRLCK : F_UNLCK));
+    const struct luggage l = park(&ann);
+    const unsigned writes = fake_writes(servers[2].m.v->client);
+    assert_int_equal(resume(&ann, l, 2), 1);
+    assert_int_equal(fake_writes(servers[2].m.v->client), writes + 1);
+}
+
 T_MAIN()
