@@ -48,6 +48,11 @@ struct moving_owner {
 /* Appends a struct moving_owner, without new_name, for each owner of the file whose handle is still open. */
 void lock_owners_export(struct lock_owners *o, fs_ino ino, GArray *ret);
 
+/* Writes the file's locks back if this volume has them in memory, which saves its claim a recall. Errors do not matter. */
+void locks_prepare_handover(struct volume *v, fs_ino ino);
+/* Forgets an owner whose locks a claim has taken. Its release would find nothing, but cost a write. */
+void lock_owners_disown(struct lock_owners *o, fs_ino ino, uint64_t old_name, bool flock);
+
 struct lock_claim {
     fs_ino ino;       /* it is open on this volume */
     uint64_t session; /* of the old volume, under which the locks were granted */

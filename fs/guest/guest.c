@@ -131,8 +131,7 @@ static int enter(struct guests *all, uint64_t key, uint64_t mount, const struct 
 
 /* --- requests ----------------------------------------------------------------------------------- */
 
-/* From here on the request can be cancelled. */
-static void op_begin(struct op *r)
+void op_begin(struct op *r)
 {
     struct guests *all = r->guest->all;
 
@@ -168,7 +167,7 @@ int op_await_others(struct op *r)
     return op_is_cancelled(r) ? -EINTR : 0;
 }
 
-static void op_end(struct op *r)
+void op_end(struct op *r)
 {
     struct guests *all = r->guest->all;
 

@@ -38,6 +38,7 @@ struct guests {
     GPtrArray *running;   /* struct op */
     struct rng rng;
     unsigned handles, waiting;
+    _Atomic unsigned helpers; /* spread.c */
     bool cancelled, closing;
     pthread_cond_t op_ended; /* or has given up a claim */
     unsigned fenced;         /* requests that wait for that */
@@ -174,9 +175,19 @@ void guest_unref(struct guest *g);
 /* With the lock held, for a mount that is unmounted or has expired: unlists it and cancels its
  * running requests. The caller drops the list's reference. */
 void guest_end(struct guest *g);
+/* Between these the request can be cancelled, and its thread may use the volume. */
+void op_begin(struct op *r);
+void op_end(struct op *r);
 bool op_is_cancelled(const struct op *r);
 /* With the lock held: waits briefly for op_ended. -EINTR: the request is cancelled. */
 NODISCARD int op_await_others(struct op *r);
+
+/* --- spread.c --- */
+
+/* Calls `run` once for each i below n, in order but many at a time, and waits for all. A call gets r, or a request that
+ * has only r's mount and rights. */
+typedef void spread_fn(struct op *r, void *ctx, unsigned i);
+void op_spread(struct op *r, unsigned n, spread_fn *run, void *ctx);
 
 /* --- caller.c --- */
 
@@ -441,6 +452,8 @@ unsigned locks_count_files(struct guest *g);
 unsigned locks_count_ranges(struct guest *g, fs_ino ino);
 /* Appends the mount's locks of a file (struct range) and their owners (struct moved_owner). */
 void locks_describe(struct guest *g, fs_ino ino, GArray *ret_owners, GArray *ret_ranges);
+/* After another mount has claimed those. */
+void locks_disown(struct guest *g, fs_ino ino);
 /* lock_owners_claim for what locks_describe has given on another node; it sets claim.owners. After an error the
  * owners' handles must be closed. */
 NODISCARD int locks_adopt(struct guest *g, struct lock_claim claim,

@@ -273,6 +273,21 @@ void locks_describe(struct guest *g, fs_ino ino, GArray *ret_owners, GArray *ret
     pthread_mutex_unlock(&g->all->lock);
 }
 
+void locks_disown(struct guest *g, fs_ino ino)
+{
+    g_autoptr(GArray) owners = g_array_new(FALSE, FALSE, sizeof(struct moved_owner));
+    g_autoptr(GArray) ranges = g_array_new(FALSE, FALSE, sizeof(struct range));
+
+    locks_describe(g, ino, owners, ranges);
+    for (guint i = 0; i < owners->len; i++) {
+        const struct moved_owner *owner = &g_array_index(owners, struct moved_owner, i);
+        lock_owners_disown(g->lockers, ino, owner->name, owner->flock);
+    }
+    pthread_mutex_lock(&g->all->lock);
+    g_hash_table_remove(g->held, &ino);
+    pthread_mutex_unlock(&g->all->lock);
+}
+
 int locks_adopt(struct guest *g, struct lock_claim claim, const struct moved_owner *owners)
 {
     const uint64_t session = volume_live_session(g->all->volume);

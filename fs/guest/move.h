@@ -10,7 +10,7 @@
 #include "fs/guest/protocol.h"
 #include "fs/volume.h"
 
-/* Of GUEST_FETCH and GUEST_CONFIRM. */
+/* Of GUEST_FETCH and GUEST_CONFIRM. In the second, the inode numbers follow whose locks the next node has claimed. */
 struct move_request {
     uint64_t ticket;
     uint64_t key; /* of the certificate that has presented it */

@@ -161,6 +161,18 @@ static const char *obstacle(struct op *r, fs_ino ino)
     return links_allow_handover(r->guest, ino) ? NULL : "its other links were not found";
 }
 
+/* Makes the writes that handover_list and the claim would make, one after another. The handle keeps an error. */
+static void prepare(struct op *r, void *handles, unsigned i)
+{
+    struct handle *h = ((GPtrArray *)handles)->pdata[i];
+
+    pthread_mutex_lock(&r->guest->all->lock);
+    const bool has_failed = h->error != 0;
+    pthread_mutex_unlock(&r->guest->all->lock);
+    if (h->file && !has_failed && handle_sync(r, h) == 0 && locks_held(r->guest, h->ino))
+        locks_prepare_handover(r->volume, h->ino);
+}
+
 /* Answers with the list of GUEST_LEAVE, and closes what GUEST_REOPEN can open. Returns the files that can move. Others
  * may have locks, which must stay until the mount's changes have landed. */
 static GArray *choose_files(struct op *r)
@@ -170,6 +182,7 @@ static GArray *choose_files(struct op *r)
     unsigned ranges = 0;
     unsigned reserved = locks_count_files(r->guest); /* places, for the locked files to come */
 
+    op_spread(r, handles->len, prepare, handles);
     for (guint i = 0, n; i < handles->len; i += n) {
         struct handle **of_file = (struct handle **)&handles->pdata[i];
         const fs_ino ino = of_file[0]->ino;
@@ -356,5 +369,9 @@ int op_confirm(struct op *r)
     struct parked p;
     const int rc = enter(r, FETCHED, &p);
 
-    return rc ?: leave(r, &p, volume_confirm_handover(r->volume, p.session, p.expires_ns));
+    if (rc)
+        return rc;
+    for (struct dec d = dec_of(r->data); d.n >= sizeof(fs_ino);)
+        locks_disown(p.guest, dec_u64(&d));
+    return leave(r, &p, volume_confirm_handover(r->volume, p.session, p.expires_ns));
 }

@@ -55,15 +55,20 @@ static int ask_once(struct op *r, struct bytes request, uint64_t until_ns, struc
 }
 
 /* *ret begins with a fuse_out_header. */
-static int ask_old_node(struct op *r, uint32_t opcode, uint64_t until_ns, struct enc *ret)
+static int ask_old_node(struct op *r, uint32_t opcode, struct bytes data, uint64_t until_ns,
+                        struct enc *ret)
 {
     const struct {
         struct fuse_in_header head;
         struct move_request in;
-    } request = {{.len = sizeof(request), .opcode = opcode}, {r->in.parking.ticket, r->guest->key}};
+    } fixed = {{.len = (uint32_t)(sizeof(fixed) + data.n), .opcode = opcode},
+               {r->in.parking.ticket, r->guest->key}};
+    struct enc request CLEANUP(enc_finish) = {0};
     int rc;
 
-    while ((rc = ask_once(r, bytes_of(&request, sizeof(request)), until_ns, ret)) == -EAGAIN) {
+    enc_raw(&request, &fixed, sizeof(fixed));
+    enc_raw(&request, data.p, data.n);
+    while ((rc = ask_once(r, enc_view(&request), until_ns, ret)) == -EAGAIN) {
         pthread_mutex_lock(&r->guest->all->lock);
         rc = op_await_others(r);
         pthread_mutex_unlock(&r->guest->all->lock);
@@ -90,7 +95,7 @@ static void *take_array(struct dec *d, uint32_t n, size_t size)
 static int fetch(struct op *r, struct moved_mount *ret, GArray *ret_files)
 {
     struct enc reply CLEANUP(enc_finish) = {0};
-    int rc = ask_old_node(r, GUEST_FETCH, clock_deadline(GUEST_PARKED_MS), &reply);
+    int rc = ask_old_node(r, GUEST_FETCH, BYTES_NONE, clock_deadline(GUEST_PARKED_MS), &reply);
     struct dec d = dec_of(enc_view(&reply));
     struct arrival a = {0};
 
@@ -174,6 +179,19 @@ static int take_over(struct op *r, struct arrival *a, uint64_t old_session, uint
     return rc;
 }
 
+struct arrivals {
+    GArray *files;
+    uint64_t old_session, until_ns;
+};
+
+static void take_over_one(struct op *r, void *arrivals, unsigned i)
+{
+    const struct arrivals *all = arrivals;
+    struct arrival *a = &g_array_index(all->files, struct arrival, i);
+
+    a->result = take_over(r, a, all->old_session, all->until_ns);
+}
+
 static const char *reason(int rc)
 {
     switch (rc) {
@@ -199,14 +217,17 @@ static void take_over_all(struct op *r, const struct moved_mount *old, GArray *f
     const uint64_t confirmed_by_ns = clock_deadline(old->left_ms),
                    claimed_by_ns = clock_deadline(old->left_ms * UINT64_C(3) / 4);
     const uint64_t session = volume_live_session(r->volume);
-    struct enc reply CLEANUP(enc_finish) = {0};
+    struct enc reply CLEANUP(enc_finish) = {0}, claimed CLEANUP(enc_finish) = {0};
 
+    for (guint i = 0; i < files->len; i++) /* those of an earlier stay would work without the locks */
+        close_handles(r, &g_array_index(files, struct arrival, i));
+    op_spread(r, files->len, take_over_one, &(struct arrivals){files, old->session, claimed_by_ns});
     for (guint i = 0; i < files->len; i++) {
-        struct arrival *a = &g_array_index(files, struct arrival, i);
-        close_handles(r, a); /* those of an earlier stay would work without the locks */
-        a->result = take_over(r, a, old->session, claimed_by_ns);
+        const struct arrival *a = &g_array_index(files, struct arrival, i);
+        if (a->result == 0 && a->ranges->len > 0)
+            enc_u64(&claimed, a->is.ino);
     }
-    int rc = ask_old_node(r, GUEST_CONFIRM, confirmed_by_ns, &reply);
+    int rc = ask_old_node(r, GUEST_CONFIRM, enc_view(&claimed), confirmed_by_ns, &reply);
     if (rc == 0 && volume_live_session(r->volume) != session)
         rc = -EIO;
     unsigned lost = 0;

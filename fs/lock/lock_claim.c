@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * A claim changes the session and the owner of some locks by one compare-and-set of the row, so they are never free.
- * The old volume needs no notice: its unlocks name the old session and owners, and find nothing.
+ * The old volume works without a notice: its unlocks name the old session and owners, and find nothing.
  */
 #include "fs/lock/lock_claim.h"
 
@@ -10,6 +10,32 @@
 #include "fs/lock/lockers.h"
 
 #define RECALL_POLL_MS 500
+#define RETURN_MS      1000
+
+/* --- the old volume --- */
+
+void locks_prepare_handover(struct volume *v, fs_ino ino)
+{
+    struct vnode *vn CLEANUP(vnode_put) = vnode_get(v, ino);
+    const unsigned patience = volume_thread_patience(RETURN_MS);
+
+    (void)!lock_delegation_return(vn);
+    (void)volume_thread_patience(patience);
+}
+
+/* The claim has written the row, so no abandoned request of the owner can pass its compare any more. */
+void locks_disown_owner(struct volume *v, fs_ino ino, const struct range *owner)
+{
+    struct vnode *vn CLEANUP(vnode_put) = vnode_get(v, ino);
+    uint64_t mark;
+
+    if (!unlock_begins(vn, owner, &mark))
+        return;
+    unlock_ended(vn, owner);
+    forget_locker(vn, owner, mark);
+}
+
+/* --- the next volume --- */
 
 struct claimant {
     const struct lock_claim *claim;

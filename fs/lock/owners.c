@@ -311,6 +311,14 @@ void lock_owners_export(struct lock_owners *o, fs_ino ino, GArray *ret)
     pthread_mutex_unlock(&o->lock);
 }
 
+void lock_owners_disown(struct lock_owners *o, fs_ino ino, uint64_t old_name, bool flock)
+{
+    pthread_mutex_lock(&o->lock);
+    (void)forget(o, &(struct owner){.ino = ino, .id = old_name, .flock = flock}, 0);
+    pthread_mutex_unlock(&o->lock);
+    locks_disown_owner(o->volume, ino, &(struct range){.owner = old_name, .flock = flock});
+}
+
 static int record_claimant(struct lock_owners *o, const struct lock_claim *claim,
                            const struct moving_owner *m)
 {
