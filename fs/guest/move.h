@@ -18,8 +18,6 @@ struct move_request {
 
 struct moved_mount {
     uint64_t session; /* the old node's, under which it holds the files */
-    uint32_t left_ms; /* until it drops them */
-    uint32_t padding;
 };
 
 struct moved_file {

@@ -294,8 +294,10 @@ static int leave(const struct op *r, const struct parked *copy, int rc)
     pthread_mutex_lock(&all->lock);
     struct parked *p = find(all, r->in.move.key, r->in.move.ticket);
     rc = !p ? -ENOENT : !has_files ? -EIO : rc;
-    if (rc == 0)
+    if (rc == 0) {
         p->stage++;
+        p->expires_ns = clock_deadline(GUEST_PARKED_MS);
+    }
     pthread_mutex_unlock(&all->lock);
     g_array_unref(copy->files);
     guest_unref(copy->guest);
@@ -332,9 +334,7 @@ static void describe_file(struct op *r, const struct parked *p, struct handle **
 static void describe(struct op *r, const struct parked *p)
 {
     g_autoptr(GPtrArray) handles = handles_by_file(p->guest);
-    const uint64_t now_ns = MIN(clock_mono_ns(), p->expires_ns);
-    const struct moved_mount head = {.session = p->session,
-                                     .left_ms = (uint32_t)((p->expires_ns - now_ns) / MS_NS)};
+    const struct moved_mount head = {.session = p->session};
     const fs_ino *files = (const fs_ino *)(const void *)p->files->data;
 
     op_answer(r, &head, sizeof(head));

@@ -245,7 +245,7 @@ struct guest_open_file {
     uint32_t name_len; /* the length of its name there, which follows */
 };
 
-#define GUEST_PARKED_MS 10000 /* a node keeps parked files for so long */
+#define GUEST_PARKED_MS 10000 /* a node awaits GUEST_FETCH for so long, and then GUEST_CONFIRM */
 struct guest_parking {
     uint64_t ticket; /* random; 0: there was nothing to park */
     uint32_t node;   /* the old one */

@@ -614,6 +614,18 @@ MOVE_TEST(the_old_node_sends_no_unlock_for_what_has_moved)
     assert_false(volume_is_open(servers[1].m.v, f));
 }
 
+MOVE_TEST(the_search_takes_no_time_from_the_claims)
+{
+    lock_file();
+    const struct move_request in = request_of(park(&ann));
+    const uint64_t first_due_ns = clock_deadline(GUEST_PARKED_MS);
+    T_OK(ask_as_node(1, GUEST_FETCH, in, NULL));
+    guests_tick(ann.guests, first_due_ns);
+    assert_false(is_free(f, 0));
+    tick_after(1, GUEST_PARKED_MS);
+    assert_true(is_free(f, 0));
+}
+
 MOVE_TEST(the_next_node_needs_no_recall)
 {
     for (unsigned i = 0; i < 20; i++)
