@@ -167,6 +167,35 @@ SILENCE_TEST(a_node_that_has_waited_for_a_quorum_is_kept)
     expect_to_stay();
 }
 
+static unsigned refusals; /* so many checks of node 1 find its queue full */
+
+static int refuse_checks(uint32_t node, uint32_t opcode)
+{
+    return node == 1 && opcode == FUSE_GETATTR && refusals && refusals-- ? -ERR_BUSY : 0;
+}
+
+static void open_at_busy_node(unsigned checks)
+{
+    misses[1] = 0;
+    T_OK(k_open(&program, f, O_RDWR, &fh));
+    refusals = checks;
+    intercept = refuse_checks;
+}
+
+SILENCE_TEST(a_node_that_is_busy_with_other_guests_is_kept)
+{
+    open_at_busy_node(3);
+    expect_to_stay();
+    T_OK(k_write(&program, f, fh, "text"));
+}
+
+SILENCE_TEST(a_node_that_stays_busy_is_left_like_a_silent_one)
+{
+    open_at_busy_node(UINT_MAX);
+    expect_to_stay();
+    expect_to_leave();
+}
+
 SILENCE_TEST(a_node_is_kept_while_no_other_works)
 {
     misses[2] = misses[3] = UINT_MAX;
