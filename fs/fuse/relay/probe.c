@@ -57,6 +57,21 @@ static void abandon_requests(struct relay_nodes *n, uint32_t node)
 
 /* --- the lock is not held --- */
 
+/* The other mounts of the certificate may fill the node's queue, above all while they move. That counts as silence,
+ * not as a failure. */
+static int check_in_turn(struct relay_nodes *n, uint32_t node, unsigned ms, struct errmsg *msg)
+{
+    const uint64_t until_ns = clock_deadline(ms);
+    int error, r;
+
+    while ((r = relay_check(n, node, ms, NULL, &error, msg)) == -ERR_BUSY) {
+        if (clock_mono_ns() >= until_ns)
+            return -ERR_TIMEOUT;
+        relay_pause(NULL, PAUSE_MS);
+    }
+    return r;
+}
+
 /* After the node has missed one check of `ms`. False: it is still silent, and the mount is still there. */
 static bool leave_early(struct relay_nodes *n, uint32_t node, uint64_t answers, unsigned ms)
 {
@@ -93,13 +108,13 @@ static bool leave_early(struct relay_nodes *n, uint32_t node, uint64_t answers, 
  * waits for its answers is told. */
 static int leave_silent(struct relay_nodes *n, uint32_t node, struct errmsg *msg)
 {
-    int error, r = relay_check(n, node, SILENT_MS, NULL, &error, msg);
+    const int r = check_in_turn(n, node, SILENT_MS, msg);
     struct relay_choice other = {0};
 
     if (r == 0 || relay_search(n, node, NULL, &other, NULL) < 0)
         return r;
     /* A quorum that was missing may have come back in between. Leaving would lose the open files. */
-    if (relay_check(n, node, SILENT_MS, NULL, &error, NULL) == 0)
+    if (check_in_turn(n, node, SILENT_MS, NULL) == 0)
         return 0;
     pthread_mutex_lock(&n->lock);
     if (n->node == node || (!n->node && !n->searching && !n->open_files))
@@ -129,7 +144,7 @@ int relay_nodes_probe(struct relay_nodes *n, unsigned ms, struct errmsg *msg)
     if (!due)
         return 0;
     const uint64_t answers = n->answers;
-    r = was_silent ? leave_silent(n, node, msg) : relay_check(n, node, ms, NULL, &error, msg);
+    r = was_silent ? leave_silent(n, node, msg) : check_in_turn(n, node, ms, msg);
     if (r == -ERR_TIMEOUT && !was_silent && leave_early(n, node, answers, ms))
         r = 0;
     if (r < 0 && r != -ERR_TIMEOUT)
