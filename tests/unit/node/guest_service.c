@@ -35,7 +35,7 @@ static int status_of(enum role role, uint32_t opcode, size_t n)
     return status;
 }
 
-TEST(a_node_may_send_no_request_but_settle)
+TEST(a_node_may_only_settle_fetch_and_confirm)
 {
     static const struct daemon_conf conf = {.node = 1};
     const size_t whole = sizeof(struct fuse_in_header);
@@ -43,9 +43,9 @@ TEST(a_node_may_send_no_request_but_settle)
     service = guest_service_create(&conf, "", NULL, NULL, NULL);
     guest_service_stop(service);
     for (uint32_t opcode = 0; opcode < 2 * GUEST_WATCH; opcode++) {
+        const bool may = opcode == GUEST_SETTLE || opcode == GUEST_FETCH || opcode == GUEST_CONFIRM;
         assert_int_equal(status_of(ROLE_GUEST, opcode, whole), ERR_STOPPED);
-        assert_int_equal(status_of(ROLE_NODE, opcode, whole),
-                         opcode == GUEST_SETTLE ? ERR_STOPPED : ERR_INVALID);
+        assert_int_equal(status_of(ROLE_NODE, opcode, whole), may ? ERR_STOPPED : ERR_INVALID);
     }
     for (size_t n = 0; n < whole; n++)
         assert_int_equal(status_of(ROLE_NODE, GUEST_SETTLE, n), ERR_INVALID);

@@ -65,13 +65,25 @@ test('host_fair_pool',
     dependencies: [host_dep, t_dep, threads]),
   suite: ['unit', 'threads'])
 host_dir = '../../../cluster/raftfsd'
-test('host_guest_service',
-  executable('host_guest_service', 'guest_service.c', host_dir / 'guest_mounts.c',
-    host_dir / 'guest_service.c', host_dir / 'guest_settle.c', host_dir / 'guest_volume.c',
-    c_args: ['-Dnode_answer=test_answer', '-Dnode_conn_token=test_conn_token'], # there is no node
-    include_directories: root, implicit_include_directories: false,
-    dependencies: [host_dep, node_dep, kv_dep, store_dep, guest_dep, fs_dep, client_dep, version_dep, t_dep]),
-  suite: 'unit')
+guest_service_sources = files(host_dir / 'guest_mounts.c', host_dir / 'guest_moves.c',
+  host_dir / 'guest_service.c', host_dir / 'guest_settle.c', host_dir / 'guest_volume.c')
+# The functions that each test replaces.
+foreach name, replaced : {
+  'guest_service': ['node_answer', 'node_conn_token'],
+  'guest_stop': ['node_answer', 'node_conn_token', 'node_drained', 'node_is_alone', 'node_revoked',
+    'read_only_mounts_heard', 'host_post', 'host_stop_within', 'clock_mono_ns', 'cond_wait_until',
+    'guests_can_park', 'guests_cancel', 'guests_count_parked', 'guests_note_parking', 'guests_take_evictions'],
+}
+  renames = []
+  foreach f : replaced
+    renames += '-D@0@=test_@0@'.format(f)
+  endforeach
+  test('host_' + name,
+    executable('host_' + name, name + '.c', guest_service_sources, c_args: renames,
+      include_directories: root, implicit_include_directories: false,
+      dependencies: [host_dep, node_dep, kv_dep, store_dep, guest_dep, fs_dep, client_dep, version_dep, t_dep]),
+    suite: 'unit')
+endforeach
 test('host_local_reader',
   executable('host_local_reader', 'local_reader.c', host_dir / 'local_reader.c',
     include_directories: root, implicit_include_directories: false,
