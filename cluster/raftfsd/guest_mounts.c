@@ -24,7 +24,7 @@ struct mount {
     uint64_t heard_ns;
     char *text; /* what the log says of it; NULL: it has only asked whether this node works */
     struct guest_request *watch; /* parked; or NULL */
-    uint64_t watched_ns;         /* when the last one came; 0: none has */
+    uint64_t watched_ns;         /* when the last one came, or the first is due; 0: neither */
     bool parks;                  /* as its last watch has announced */
     uint64_t awaited_until_ns;   /* by a node that ends, so that it can park; or 0 */
     struct activity *activity;
@@ -97,7 +97,7 @@ void guest_mounts_note(struct guest_service *s, const struct guest_request *q,
         return;
     m->heard_ns = now;
     if (q->head.opcode == GUEST_RESUME) { /* it has locks here before its first watch */
-        m->watched_ns = now;
+        m->watched_ns = clock_deadline(GUEST_PARKED_MS);
         m->parks = true;
     }
     bool comes = !m->text && q->lane != MOUNTS;
@@ -233,6 +233,8 @@ void guest_mounts_begin_hand_over(struct guest_service *s)
     s->handing_over_ns = clock_mono_ns();
     for (guint i = 0; i < s->mounts->len; i++) {
         struct mount *m = s->mounts->pdata[i];
+        if (m->watch) /* a busy keeper may have left it waiting */
+            m->watched_ns = s->handing_over_ns;
         if (moves_locks && m->parks && is_alive(m))
             m->awaited_until_ns = clock_deadline(PARK_BY_MS);
     }

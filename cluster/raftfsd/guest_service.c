@@ -7,7 +7,8 @@
 
 #define STOP_GRACE_MS 500  /* when the node ends and its mounts have left: for what is under way */
 #define LOOK_MS       250  /* .. until then, whether they still can */
-#define AFTERWARDS_MS 1500 /* for the rest of its stop, if it has waited longer than HAND_OVER_MS */
+#define AFTERWARDS_MS 1500 /* for the rest of its stop, after HAND_OVER_MS or a longer wait */
+#define LINGER_MS     (PARK_BY_MS + GUEST_PARKED_MS)
 /* Bytes of requests that are here: of one certificate, of all. */
 #define HELD_EACH ((int64_t)MIB(64))
 #define HELD_ALL  ((int64_t)MIB(256))
@@ -255,7 +256,8 @@ static bool read_request(struct guest_request *q, const struct net_peer *from, u
 static int accept_request(struct guest_service *s, struct guest_request *q,
                           const struct net_peer *from)
 {
-    if (s->stopping)
+    /* A ticket works once, and this node might end before it could pass the files on. */
+    if (s->stopping || (s->handing_over && q->head.opcode == GUEST_RESUME))
         return -ERR_STOPPED;
     if (q->head.opcode == GUEST_WATCH)
         return guest_mounts_watch(s, q, from);
@@ -323,23 +325,36 @@ uint32_t guest_service_counters(const struct guest_service *s, struct counter *r
     return 1;
 }
 
-static void postpone_end(void *host) /* on the loop's thread */
+static void postpone_end(void *host) /* on the loop's thread, as the next one */
 {
-    host_stop_within(host, LOOK_MS + AFTERWARDS_MS);
+    host_stop_within(host, LINGER_MS + LOOK_MS + AFTERWARDS_MS);
 }
 
-/* With the lock. */
+static void limit_end(void *service)
+{
+    const struct guest_service *s = service;
+    const uint64_t waited_ms = (clock_mono_ns() - s->handing_over_ns) / 1000000;
+    host_stop_within(s->host,
+                     AFTERWARDS_MS + HAND_OVER_MS - (unsigned)MIN(waited_ms, HAND_OVER_MS));
+}
+
+/* With the lock, as the next one. */
+static bool awaits_guests(const struct guest_service *s)
+{
+    return guest_mounts_may_leave(s) || (guest_moves_are_pending(s) && !node_is_alone(s->node));
+}
+
+/* The end is postponed for the whole wait, or a slow sync on the loop's thread would cut that short. */
 static void hand_over(struct guest_service *s)
 {
-    const uint64_t usual_ns = clock_deadline(HAND_OVER_MS - LOOK_MS),
-                   until_ns = clock_deadline(PARK_BY_MS + GUEST_PARKED_MS);
+    const uint64_t until_ns = clock_deadline(LINGER_MS);
     guest_mounts_begin_hand_over(s);
-    while (clock_mono_ns() < until_ns &&
-           (guest_mounts_may_leave(s) || (guest_moves_are_pending(s) && !node_is_alone(s->node)))) {
-        if (clock_mono_ns() > usual_ns)
-            host_post(s->host, postpone_end, s->host);
+    if (!awaits_guests(s))
+        return;
+    host_post(s->host, postpone_end, s->host);
+    while (clock_mono_ns() < until_ns && awaits_guests(s))
         cond_wait_until(&s->changed, &s->lock, clock_deadline(LOOK_MS));
-    }
+    host_post(s->host, limit_end, s);
 }
 
 void guest_service_stop(struct guest_service *s)
