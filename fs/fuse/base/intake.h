@@ -3,7 +3,7 @@
  * intake.h - how workers wait for the kernel's next request.
  *
  * A program asks again some microseconds after it has its answer. So a worker that has just answered
- * polls for a moment (cluster/base/net/busy_poll.h), and meanwhile no request wakes another worker. All
+ * may poll for a moment (cluster/base/net/busy_poll.h), and meanwhile no request wakes another worker. All
  * other idle workers sleep, and each request wakes one of them. So no request waits for a worker that
  * is at another one.
  *
@@ -16,7 +16,8 @@
 
 struct intake;
 
-/* The device is borrowed, and does not block from now on. 0 or a negative errno. */
+/* The device is borrowed; from now on it blocks only without `polls`. In that case the process gets a handler for
+ * SIGUSR1. 0 or a negative errno. */
 NODISCARD int intake_create(int device, bool polls, struct intake **ret);
 void intake_destroy(struct intake *in);
 

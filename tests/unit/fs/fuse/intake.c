@@ -3,6 +3,7 @@
 #include "fs/fuse/base/intake.h"
 
 #include <pthread.h>
+#include <signal.h>
 #include <sys/socket.h>
 #include <unistd.h>
 #include <errno.h>
@@ -29,7 +30,9 @@ static int take(void *request)
 static void *work(void *arg UNUSED)
 {
     char request;
+    sigset_t all;
 
+    ASSERT(sigfillset(&all) == 0 && pthread_sigmask(SIG_BLOCK, &all, NULL) == 0);
     while (intake_read(rig.in, take, &request) == 1) {
         if (request == STAY) {
             rig.staying++;
@@ -41,7 +44,7 @@ static void *work(void *arg UNUSED)
     return NULL;
 }
 
-static void begin(void)
+static void begin(bool polls)
 {
     const struct timeval patience = {.tv_sec = 20};
     int ends[2];
@@ -51,20 +54,25 @@ static void begin(void)
     rig.kernel = ends[0];
     rig.device = ends[1];
     rig.staying = rig.ended = 0;
-    T_OK(intake_create(rig.device, true, &rig.in));
+    T_OK(intake_create(rig.device, polls, &rig.in));
     for (unsigned i = 0; i < WORKERS; i++)
         T_OK(pthread_create(&rig.workers[i], NULL, work, NULL));
 }
 
-static void end(void)
+static void await_end(void)
 {
-    T_COUNT(shutdown(rig.kernel, SHUT_WR));
     T_EVENTUALLY(rig.ended == WORKERS);
     for (unsigned i = 0; i < WORKERS; i++)
         T_OK(pthread_join(rig.workers[i], NULL));
     intake_destroy(rig.in);
     close(rig.kernel);
     close(rig.device);
+}
+
+static void end(void)
+{
+    T_COUNT(shutdown(rig.kernel, SHUT_WR));
+    await_end();
 }
 
 static void ask(char request)
@@ -87,23 +95,37 @@ TEST(each_request_finds_a_worker_and_each_worker_hears_of_the_end)
 {
     struct rng r = t_rng();
 
-    begin();
-    for (unsigned i = 0; i < 3000; i++)
-        ask_and_hear(1 + (unsigned)rng_below(&r, 4));
-    end();
+    for (unsigned polls = 0; polls < 2; polls++) {
+        begin(polls);
+        for (unsigned i = 0; i < 3000; i++)
+            ask_and_hear(1 + (unsigned)rng_below(&r, 4));
+        end();
+    }
 }
 
 TEST(no_request_waits_for_a_worker_that_is_at_another_one)
 {
-    begin();
-    for (unsigned n = 1; n < WORKERS; n++) {
-        for (unsigned i = 0; i < 200; i++)
+    for (unsigned polls = 0; polls < 2; polls++) {
+        begin(polls);
+        for (unsigned n = 1; n < WORKERS; n++) {
+            for (unsigned i = 0; i < 200; i++)
+                ask_and_hear(1);
+            ask(STAY);
             ask_and_hear(1);
-        ask(STAY);
-        ask_and_hear(1);
-        T_EVENTUALLY(rig.staying == n);
+            T_EVENTUALLY(rig.staying == n);
+        }
+        end();
     }
-    end();
+}
+
+TEST(a_stop_ends_workers_that_wait_and_those_that_are_about_to)
+{
+    for (unsigned i = 0; i < 40; i++) {
+        begin(i % 2);
+        ask_and_hear(i / 2 % 4);
+        intake_stop(rig.in);
+        await_end();
+    }
 }
 
 T_MAIN()
