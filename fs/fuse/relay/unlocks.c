@@ -228,7 +228,8 @@ static void note_success(struct relay_request *q, const struct barrier_request *
         barrier_note_entry(request, kernel_size_shown(q->h, answer).ino);
     else
         barrier_note_success(request);
-    q->h->opcode = opcode;
+    if (opcode == GUEST_RELINK) /* other threads in the barrier read it meanwhile */
+        q->h->opcode = opcode;
 }
 
 int relay_barrier_ask(struct relay_request *q, struct buf **ret, struct bytes *ret_answer)
