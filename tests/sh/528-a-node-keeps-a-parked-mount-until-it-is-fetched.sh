@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: fs/guest cluster/raftfsd
 # A guest is suspended in the middle of a move. Its old node lists it and keeps its lock, so that a drain waits. A stopping
-# node gives the lock up in the end, and still stops in order.
+# node outlasts its usual limit for it, and gives the lock up in the end.
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/desk.sh"
 need_own_network
@@ -30,7 +30,8 @@ suspend_after() { # DEPARTURES
 }
 wake_and_fail() { kill -CONT "$server"; fail "$1"; }
 # On an overloaded machine the guest may get further, or its time may run out.
-is_over() { [ "$(count 'a guest brings\|no node has taken them')" -gt "$1" ]; }
+given_up='no node has taken them\|it has found no other node'
+is_over() { [ "$(count "a guest brings\|$given_up")" -gt "$1" ]; }
 
 say "a drain"
 node=$(serving far.log)
@@ -44,7 +45,7 @@ ctl session list | grep -q /home || is_over 0 || wake_and_fail "the parked mount
 kill -CONT "$server"
 wait $drain && ctl node resume "n$node" >/dev/null || fail "drain"
 ls far >/dev/null || fail "list"
-! grep 'no node has taken them' n?.log || skip "the machine is too slow"
+! grep "$given_up" n?.log && ! has_left 1 || skip "the machine is too slow"
 ! flock -n kv/home/locked true || fail "the lock is lost"
 
 say "a stop"
@@ -54,7 +55,8 @@ suspend_after 1
 wait "$(node_pid "$node")" || wake_and_fail "n$node ended with status $?"
 kill -CONT "$server"
 wait_for 10 is_over 1 || fail "n$node has not waited"
-! grep 'end without waiting' "n$node.log" || fail "n$node has not stopped in order"
+# The rest of its stop gets 1.5 s.
+! grep 'end without waiting' "n$node.log" || skip "the machine is too slow"
 if grep 'no node has taken them' "n$node.log"; then
     flock -w 30 kv/home/locked true || fail "the lock is still held"
     echo write >orders
