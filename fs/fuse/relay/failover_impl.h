@@ -176,8 +176,13 @@ void relay_binding_stored(struct relay_nodes *n, uint32_t node, uint64_t handle)
 /* --- handover.c --- */
 
 enum relay_rank relay_rank_of(struct relay_nodes *n, uint32_t node, struct client_cancel *cancel);
-/* Moves to another node, if there is one. force: even if that loses locks. False: the mount is still at this node. */
-bool relay_try_to_leave(struct relay_nodes *n, uint32_t node, bool force);
+enum relay_urgency {
+    LEAVE_GENTLY,   /* only if that loses no lock */
+    LEAVE_DRAINED,  /* even if it does */
+    LEAVE_STOPPING, /* .. and there may be no other attempt */
+};
+/* Moves to another node, if there is one. False: the mount is still at this node. */
+bool relay_try_to_leave(struct relay_nodes *n, uint32_t node, enum relay_urgency urgency);
 /* Gives n->open_files to this node, by the thread that searches. -ERR_UNREACHABLE: try again. */
 NODISCARD int relay_reopen(struct relay_nodes *n, uint32_t node, struct client_cancel *cancel,
                            struct errmsg *msg);

@@ -15,6 +15,7 @@
 #define ROUND_MS    200   /* from one watch to the next, at least */
 #define RETRY_MS    1000
 #define QUIET_MS    8000 /* for the requests that are under way, which may fill a slow link */
+#define STUCK_MS    3000 /* .. if they make no progress, and the mount can try again */
 #define LOCKS_NS    UINT64_C(2000000000) /* a drain waits so long for a moment without locks */
 #define LOOK_MS     20
 #define TRANSFER_MS 30000
@@ -177,12 +178,30 @@ static bool is_quiet(struct relay_nodes *n, uint32_t node)
     return quiet;
 }
 
-static bool await_quiet(struct relay_nodes *n, uint32_t node)
+/* Large requests share a slow link, so none of them may be answered for seconds. The lock is held, for both. */
+static bool may_be_transferring(const struct relay_nodes *n)
 {
-    uint64_t until_ns = clock_deadline(QUIET_MS);
+    for (const GList *l = n->under_way.head; l; l = l->next) {
+        const struct relay_ask *a = l->data;
+        if (!a->small && clock_mono_ns() - a->since_ns < QUIET_MS * UINT64_C(1000000))
+            return true;
+    }
+    return false;
+}
+
+/* All other calls wait meanwhile. So it gives up early on a request that is stuck, unless this is its last chance. */
+static bool await_quiet(struct relay_nodes *n, uint32_t node, bool stops)
+{
+    const uint64_t until_ns = clock_deadline(QUIET_MS);
+    uint64_t stuck_ns = clock_deadline(STUCK_MS), answers = n->answers;
 
     while (!is_quiet(n, node)) {
-        if (n->ending || clock_mono_ns() >= until_ns)
+        if (answers != n->answers) {
+            answers = n->answers;
+            stuck_ns = clock_deadline(STUCK_MS);
+        }
+        const bool is_stuck = clock_mono_ns() >= stuck_ns && !may_be_transferring(n);
+        if (n->ending || clock_mono_ns() >= until_ns || (is_stuck && !stops))
             return false;
         cond_wait_until(&n->changed, &n->lock, clock_deadline(LOOK_MS));
     }
@@ -228,7 +247,7 @@ static void take_files(struct relay_nodes *n, uint32_t node, const struct relay_
     }
 }
 
-bool relay_try_to_leave(struct relay_nodes *n, uint32_t node, bool force)
+bool relay_try_to_leave(struct relay_nodes *n, uint32_t node, enum relay_urgency urgency)
 {
     struct relay_own q = {0};
 
@@ -240,9 +259,9 @@ bool relay_try_to_leave(struct relay_nodes *n, uint32_t node, bool force)
     }
     n->node = 0;
     n->searching = n->moves = true;
-    bool quiet = await_quiet(n, node);
+    bool quiet = await_quiet(n, node, urgency == LEAVE_STOPPING);
     pthread_mutex_unlock(&n->lock);
-    int r = quiet ? say_farewell(n, node, force, &q) : -ERR_BUSY;
+    int r = quiet ? say_farewell(n, node, urgency != LEAVE_GENTLY, &q) : -ERR_BUSY;
     pthread_mutex_lock(&n->lock);
     n->searching = false;
     bool stays = r == -ERR_BUSY || (r == 0 && q.error);
@@ -271,13 +290,14 @@ static void leave_drained(struct relay_nodes *n, uint32_t node)
         /* One that has begun to stop cannot wait. */
         while (clock_mono_ns() < until_ns &&
                watch(n, node, false, &n->watch_cancel) == GUEST_DRAINED) {
-            if (relay_try_to_leave(n, node, false))
+            if (relay_try_to_leave(n, node, LEAVE_GENTLY))
                 return;
             relay_pause(&n->watch_cancel, LOOK_MS);
         }
         int advice = watch(n, node, false, &n->watch_cancel);
         if (advice == GUEST_DRAINED || advice == GUEST_STOPPING)
-            (void)relay_try_to_leave(n, node, true);
+            (void)relay_try_to_leave(n, node,
+                                     advice == GUEST_DRAINED ? LEAVE_DRAINED : LEAVE_STOPPING);
     }
 }
 
@@ -296,7 +316,7 @@ static int follow(struct relay_nodes *n, uint32_t node)
     if (advice == GUEST_DRAINED)
         leave_drained(n, node);
     else if (advice == GUEST_STOPPING)
-        (void)relay_try_to_leave(n, node, true);
+        (void)relay_try_to_leave(n, node, LEAVE_STOPPING);
     else
         relay_binding_resolve(n, node, &n->watch_cancel);
     return clock_mono_ns() - began_ns < ROUND_MS * UINT64_C(1000000) ? ROUND_MS : 0;

@@ -122,6 +122,9 @@ endforeach
 test('fs-guest_silence', executable('test_fs_guest_silence', 'guest/guest_silence.c', '../../../fs/fuse/relay/probe.c',
   link_with: failover_fixture, link_args: '-Wl,--wrap=client_ask_once', dependencies: guest_fixture_dep),
   suite: 'unit', timeout: 120)
+test('fs-guest_quiet', executable('test_fs_guest_quiet', 'guest/guest_quiet.c', link_with: failover_fixture,
+  link_args: ['-Wl,--wrap=clock_mono_ns', '-Wl,--wrap=cond_wait_until'], dependencies: guest_fixture_dep),
+  suite: 'unit', timeout: 120)
 foreach name : ['guest_contents', 'guest_leases', 'guest_workstation']
   test('fs-' + name, executable('test_fs_' + name, 'guest/' + name + '.c', 'guest/lease_clock.c',
     link_with: failover_fixture, link_args: ['-Wl,--wrap=clock_boot_ns', '-Wl,--wrap=nanosleep'],

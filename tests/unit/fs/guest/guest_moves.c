@@ -46,7 +46,7 @@ static int set_up_parking(void **state)
 static void move(void)
 {
     leaving = relay_nodes_current(nodes);
-    assert_true(relay_try_to_leave(nodes, leaving, true));
+    assert_true(relay_try_to_leave(nodes, leaving, LEAVE_STOPPING));
     guests_tick(servers[leaving].guests, 0);
     leaving = 0;
 }
@@ -103,7 +103,7 @@ TEST_WITH(without_parking_a_drain_waits_for_a_lock_and_a_stop_loses_it, set_up_o
           tear_down)
 {
     T_OK(lock(fh, F_WRLCK));
-    assert_false(relay_try_to_leave(nodes, 1, false));
+    assert_false(relay_try_to_leave(nodes, 1, LEAVE_GENTLY));
     T_OK(read_through(fh));
     move();
     expect_lost_lock(fh);
@@ -128,7 +128,7 @@ TEST_WITH(a_drain_does_not_wait_for_a_lock_that_can_move, set_up_parking, tear_d
 {
     T_OK(lock(fh, F_WRLCK));
     leaving = 1;
-    assert_true(relay_try_to_leave(nodes, 1, false));
+    assert_true(relay_try_to_leave(nodes, 1, LEAVE_GENTLY));
     leaving = 0;
     T_OK(read_through(fh));
 }
