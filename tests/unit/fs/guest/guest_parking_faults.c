@@ -171,4 +171,77 @@ TEST(a_handle_that_works_after_a_fault_has_never_lost_its_lock_or_contents)
     }
 }
 
+/* --- many files, which move on many threads --- */
+
+static struct {
+    uint64_t ino, handles[2];
+} many[48];
+
+/* All are locked, and have buffered writes. Some are unlinked, and some locked so often that they are delegated. */
+static void open_many(void)
+{
+    for (unsigned i = 0; i < ARRAY_LEN(many); i++) {
+        g_autofree char *name = g_strdup_printf("%u", i);
+        uint64_t *handles = many[i].handles;
+        const uint64_t ino = (uint64_t)T_COUNT(k_create(&ann, TOP, name, 0644, &handles[0]));
+        many[i].ino = ino;
+        T_OK(k_open(&ann, ino, O_RDWR, &handles[1]));
+        for (unsigned k = 0; i % 2 && k < 20; k++)
+            T_OK(lock_range(&ann, ino, handles[0], OWNER, k % 2 ? F_UNLCK : F_WRLCK, 0, 0));
+        for (unsigned k = 0; k < 2; k++) {
+            T_OK(lock_range(&ann, ino, handles[k], OWNER + k, F_WRLCK, k, k));
+            T_OK(k_write(&ann, ino, handles[k], "text"));
+        }
+        if (i % 3 == 0)
+            T_OK(ASK_OF(&ann, FUSE_UNLINK, TOP, name));
+    }
+}
+
+static void assert_all_named_are_free(void)
+{
+    for (unsigned i = 0; i < ARRAY_LEN(many); i++)
+        assert_true(i % 3 == 0 || (is_free(many[i].ino, 0) && is_free(many[i].ino, 1)));
+}
+
+TEST_WITH(many_files_keep_their_locks_and_contents_until_they_are_closed, set_up, tear_down)
+{
+    open_many();
+    assert_int_equal(move(&ann, 2), 2 * ARRAY_LEN(many));
+    assert_int_equal(move(&ann, 2), 2 * ARRAY_LEN(many));
+    for (unsigned i = 0; i < ARRAY_LEN(many); i++) {
+        const struct fuse_read_in read = {.fh = many[i].handles[0], .size = 4};
+        T_OK(ASK(&ann, FUSE_READ, many[i].ino, &read, NULL));
+        assert_true(bytes_eq(answer_of(&ann), bytes_str("text")));
+        for (unsigned k = 0; k < 2; k++) {
+            assert_false(is_free(many[i].ino, k));
+            T_OK(k_release(&ann, many[i].ino, many[i].handles[k]));
+        }
+    }
+    assert_all_named_are_free();
+}
+
+static int lose_confirmation(uint32_t opcode, bool is_reply)
+{
+    return opcode == GUEST_CONFIRM && is_reply ? -EHOSTUNREACH : 0;
+}
+
+TEST_WITH(locks_that_the_old_node_has_forgotten_end_if_its_reply_is_lost, set_up, tear_down)
+{
+    open_many();
+    on_network = lose_confirmation;
+    assert_int_equal(move(&ann, 2), 0);
+    assert_all_named_are_free();
+}
+
+TEST_WITH(the_old_node_still_unlocks_a_file_that_was_not_claimed, set_up, tear_down)
+{
+    open_many();
+    const struct luggage l = park(&ann);
+    T_OK(volume_rename(rival.m.v, rival.ann_ino, "1", rival.bob_ino, "1", 0, &root));
+    assert_int_equal(resume(&ann, l, 2), 2 * (ARRAY_LEN(many) - 1));
+    tick_after(1, 0);
+    for (unsigned i = 0; i < ARRAY_LEN(many); i++)
+        assert_int_equal(is_free(many[i].ino, 0), i == 1);
+}
+
 T_MAIN()
