@@ -351,6 +351,8 @@ static void hand_over(struct guest_service *s)
     guest_mounts_begin_hand_over(s);
     if (!awaits_guests(s))
         return;
+    if (s->state == OPEN)
+        guests_note_end(s->guests, until_ns);
     host_post(s->host, postpone_end, s->host);
     while (clock_mono_ns() < until_ns && awaits_guests(s))
         cond_wait_until(&s->changed, &s->lock, clock_deadline(LOOK_MS));

@@ -100,6 +100,8 @@ void guests_tick(struct guests *g, uint64_t now_ns);
 /* What a mount has announced in its GUEST_WATCH: whether it sends GUEST_PARK. Never blocks, nor does the next one. */
 void guests_note_parking(struct guests *g, uint64_t key, uint64_t mount, bool parks);
 unsigned guests_count_parked(struct guests *g);
+/* The node stops by this time (clock_mono_ns), so a move must be confirmed before. Never blocks. */
+void guests_note_end(struct guests *g, uint64_t end_ns);
 bool guests_can_park(const struct guests *g); /* at the cluster's level */
 /* How many mounts have kept a file locked from this time (clock_mono_ns) until now. has_peer: there is a node for them
  * to go to, so those do not count that would take all their locks along. */

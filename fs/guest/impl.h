@@ -39,6 +39,7 @@ struct guests {
     struct rng rng;
     unsigned handles, waiting;
     _Atomic unsigned helpers; /* spread.c */
+    _Atomic uint64_t end_ns;  /* of guests_note_end, or 0 */
     bool cancelled, closing;
     pthread_cond_t op_ended; /* or has given up a claim */
     unsigned fenced;         /* requests that wait for that */

@@ -18,6 +18,8 @@ struct move_request {
 
 struct moved_mount {
     uint64_t session; /* the old node's, under which it holds the files */
+    uint32_t left_ms; /* until it drops them, or stops */
+    uint32_t padding;
 };
 
 struct moved_file {

@@ -106,6 +106,11 @@ unsigned guests_count_parked(struct guests *all)
     return n;
 }
 
+void guests_note_end(struct guests *all, uint64_t end_ns)
+{
+    all->end_ns = end_ns;
+}
+
 bool guests_can_park(const struct guests *all)
 {
     return all->peers.ask && client_level(all->volume->client) >= LEVEL_11;
@@ -334,7 +339,9 @@ static void describe_file(struct op *r, const struct parked *p, struct handle **
 static void describe(struct op *r, const struct parked *p)
 {
     g_autoptr(GPtrArray) handles = handles_by_file(p->guest);
-    const struct moved_mount head = {.session = p->session};
+    const uint64_t now_ns = clock_mono_ns(), end_ns = p->guest->all->end_ns ?: UINT64_MAX;
+    const uint64_t left_ms = MIN((MAX(end_ns, now_ns) - now_ns) / MS_NS, GUEST_PARKED_MS);
+    const struct moved_mount head = {.session = p->session, .left_ms = (uint32_t)left_ms};
     const fs_ino *files = (const fs_ino *)(const void *)p->files->data;
 
     op_answer(r, &head, sizeof(head));

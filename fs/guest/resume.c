@@ -214,13 +214,13 @@ static const char *reason(int rc)
 static void take_over_all(struct op *r, const struct moved_mount *old, GArray *files)
 {
     /* If the files are too many for the time, the first ones still move. */
-    const uint64_t confirmed_by_ns = clock_deadline(GUEST_PARKED_MS),
-                   claimed_by_ns = clock_deadline(GUEST_PARKED_MS * 3 / 4);
+    const uint64_t confirmed_by_ns = clock_deadline(old->left_ms),
+                   claimed_by_ns = clock_deadline(old->left_ms * UINT64_C(3) / 4);
     const uint64_t session = volume_live_session(r->volume);
     struct enc reply CLEANUP(enc_finish) = {0}, claimed CLEANUP(enc_finish) = {0};
 
-    for (guint i = 0; i < files->len;
-         i++) /* those of an earlier stay would work without the locks */
+    /* The handles of an earlier stay would work without the locks. */
+    for (guint i = 0; i < files->len; i++)
         close_handles(r, &g_array_index(files, struct arrival, i));
     op_spread(r, files->len, take_over_one, &(struct arrivals){files, old->session, claimed_by_ns});
     for (guint i = 0; i < files->len; i++) {

@@ -20,6 +20,7 @@ static GAsyncQueue *posts;
 static struct world {
     uint64_t now_ms, limit_ms;        /* limit: when the process ends */
     uint64_t parked_until_ms;         /* a mount is parked so long */
+    uint64_t announced_end_ms;        /* to the nodes that fetch one */
     uint64_t stall_from_ms, stall_ms; /* the loop hangs, and then looks at its limit first */
     bool is_alone, is_drained, is_too_old, is_cut_short;
     int status, error; /* of the last reply */
@@ -112,6 +113,11 @@ bool guests_can_park(const struct guests *g UNUSED)
 unsigned guests_count_parked(struct guests *g UNUSED)
 {
     return w.now_ms < w.parked_until_ms;
+}
+
+void guests_note_end(struct guests *g UNUSED, uint64_t end_ns)
+{
+    w.announced_end_ms = end_ns / MS_NS;
 }
 
 void guests_cancel(struct guests *g UNUSED)
@@ -268,6 +274,15 @@ STOP_TEST(parked_mounts_postpone_the_end_only_so_long)
 {
     w.parked_until_ms = UINT64_MAX;
     assert_int_equal(stop(), PARK_BY_MS + GUEST_PARKED_MS);
+}
+
+STOP_TEST(the_next_nodes_learn_when_the_wait_ends)
+{
+    const uint64_t began_ms = w.now_ms;
+
+    w.parked_until_ms = UINT64_MAX;
+    const uint64_t waited_ms = stop();
+    assert_int_equal(w.announced_end_ms, began_ms + waited_ms);
 }
 
 STOP_TEST(a_stall_of_the_loop_does_not_end_the_wait)

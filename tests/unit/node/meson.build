@@ -72,7 +72,8 @@ foreach name, replaced : {
   'guest_service': ['node_answer', 'node_conn_token'],
   'guest_stop': ['node_answer', 'node_conn_token', 'node_drained', 'node_is_alone', 'node_revoked',
     'read_only_mounts_heard', 'host_post', 'host_stop_within', 'clock_mono_ns', 'cond_wait_until',
-    'guests_can_park', 'guests_cancel', 'guests_count_parked', 'guests_note_parking', 'guests_take_evictions'],
+    'guests_can_park', 'guests_cancel', 'guests_count_parked', 'guests_note_end', 'guests_note_parking',
+    'guests_take_evictions'],
 }
   renames = []
   foreach f : replaced

@@ -626,6 +626,18 @@ MOVE_TEST(the_search_takes_no_time_from_the_claims)
     assert_true(is_free(f, 0));
 }
 
+MOVE_TEST(a_stopping_node_promises_no_time_beyond_its_end)
+{
+    struct enc reply CLEANUP(enc_finish) = {0};
+
+    lock_file();
+    const struct move_request in = request_of(park(&ann));
+    guests_note_end(ann.guests, clock_deadline(3000));
+    T_OK(ask_as_node(1, GUEST_FETCH, in, &reply));
+    const size_t at = sizeof(struct fuse_out_header) + offsetof(struct moved_mount, left_ms);
+    assert_in_range(get_le32(reply.p + at), 0, 3000);
+}
+
 MOVE_TEST(the_next_node_needs_no_recall)
 {
     for (unsigned i = 0; i < 20; i++)
