@@ -17,7 +17,7 @@ say "a guest of all files mounts, and owns the root"
 guest_mount ann || fail "mount"
 echo text >ann/f || fail "write"
 wait $part && fail "a directory that does not exist was mounted"
-grep -q "create that directory" part.err || { cat part.err; fail "the first guest is not told what to do"; }
+grep -q "not from a mount point.*create that directory" part.err || { cat part.err; fail "the first guest is not told what to do"; }
 
 say "a client finds these files"
 cluster_mount "$T/kv" || fail "mount"

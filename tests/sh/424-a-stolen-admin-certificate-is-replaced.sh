@@ -33,7 +33,8 @@ expect_fail raftfsctl -c cluster/reader.conf put 7:key value -- "may not do this
 steal client
 ctl cert revoke client >/dev/null && ctl cert add client >/dev/null || fail "client.conf cannot be made again"
 is_shut_out
-expect_fail ctl cert add reader -- "cert replace"
+expect_fail ctl cert add reader --read-only -- "cert replace"
+expect_fail ctl cert add reader -- "cert revoke reader"
 expect_fail raftfsctl -c thief/second.conf cert renew --all -- "the directory that raftfsctl init made"
 expect_fail ctl cert replace n1 -- "node remove n1"
 expect_fail ctl cert add other --admin --read-only -- "no other option"

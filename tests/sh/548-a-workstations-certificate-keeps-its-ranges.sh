@@ -22,6 +22,8 @@ refuses "either --uid" --uids 1000 --uid 1000
 refuses "root counts as nobody" --uids 1000 --privileged
 refuses "takes no other option" --uids 1000 --admin
 refuses "uids takes ranges" --uid 1000-1999
+refuses "did you mean --gids" --uids 2001 --gid 100
+refuses 'separate IDs by commas' --uids 2001 2002
 expect_fail ctl cert renew client --gids 100 -- "only be given to cert add"
 
 say "it needs the cluster, but waits for a new one"
@@ -32,6 +34,8 @@ send second ops --with-ca
 node_start 1
 ctl --timeout 60 cert add desk --uids 1500-1999,1000-1499 --gids 1000-1999 --gids 100 >cert.log || fail "add desk"
 has_ranges ctl "cert add"
+grep -qF "$ranges" cert.log || fail "cert add does not show what it has granted"
+expect_fail ctl cert add desk --uids 1000-1999 -- "cert revoke desk"
 ctl cert add kiosk --uids 7,9 --subtree /home --read-only >cert.log || fail "add kiosk"
 same "$(limits ctl kiosk)" "/home, uids 7,9, gids 7,9" "the default of --gids"
 expect_fail ctl cert add desk --uids 1000-1999 --ssh=127.0.0.1 -- "exists with other permissions"

@@ -47,6 +47,11 @@ TEST(of_two_that_are_equally_near_the_first_is_named)
     near("gut", "get");
 }
 
+TEST(a_name_that_begins_with_the_word_is_nearer_than_one_with_a_wrong_letter)
+{
+    assert_string_equal(nearest_name("gid", (const char *[]){"uid", "gids", NULL}), "gids");
+}
+
 TEST(a_word_longer_than_any_name_is_near_nothing)
 {
     g_autofree char *word = g_strnfill(5000, 'x');
