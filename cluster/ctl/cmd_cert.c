@@ -133,7 +133,8 @@ static int parse_ranges(const char *option, char **lists, struct id_ranges *ret)
 static int apply_ranges(const struct limits *l, struct tls_peer *p)
 {
     if (!l->uids)
-        return ctl_usage("cert add: --gids names the groups of the users of --uids: give both");
+        return ctl_usage("cert add: --gids names the groups of the users of --uids: give both, or "
+                         "--uid UID:GID for one user");
     if (l->user)
         return ctl_usage("cert add: give either --uid for one user, or --uids for several");
     if (l->privileged)
@@ -198,6 +199,16 @@ static int apply_limits(const struct limits *l, struct tls_peer *ret)
     return CTL_OK;
 }
 
+/* With the default of --gids, so that a missing group is noticed. */
+static void print_granted(const char *name, const struct tls_peer *is)
+{
+    struct arena a CLEANUP(arena_finish) = {0};
+    g_autofree char *limits = limits_of(is);
+    if (is->role == ROLE_GUEST)
+        printf("%s is a%s guest: %s\n", name, is->read_only ? " read-only" : "",
+               printable_text(&a, bytes_str(g_strchug(limits))));
+}
+
 static void register_added(const struct ctl *ctl, const char *dir, const char *name)
 {
     struct errmsg msg;
@@ -222,6 +233,13 @@ static bool was_added(const char *dir, const char *name, const struct tls_peer *
            tls_same_rights(&cert.who, is);
 }
 
+static int refuse_other_rights(const char *dir, const char *name)
+{
+    return ctl_error("cert add: %s/%s.crt exists with other permissions, or without its "
+                     "configuration: choose another name, or `cert revoke %s` and add it again",
+                     dir, name, name);
+}
+
 static int add(struct ctl *ctl, const char *dir, const char *name, const struct limits *l)
 {
     struct errmsg msg;
@@ -239,6 +257,8 @@ static int add(struct ctl *ctl, const char *dir, const char *name, const struct 
     if (!nodes_accept(ctl, &is))
         return CTL_FAILED;
     int err = cluster_cert_add(dir, ctl->conf, name, &is, &msg);
+    if (err == -ERR_EXISTS && files_exist("%s/%s.crt", dir, name) && !was_added(dir, name, &is))
+        return refuse_other_rights(dir, name);
     if (err == -ERR_EXISTS)
         return ctl_error(
             "%s; choose another name, or replace that certificate's key with `cert replace`",
@@ -247,6 +267,7 @@ static int add(struct ctl *ctl, const char *dir, const char *name, const struct 
         return ctl_error("%s", msg.text);
     printf("made %s/%s.conf, %s.crt and %s.key; %s needs these and ca.crt, at the same path\n", dir,
            name, name, name, l->admin ? "raftfsctl" : "a mount");
+    print_granted(name, &is);
     register_added(ctl, dir, name);
     return CTL_OK;
 }
@@ -276,9 +297,7 @@ static int add_by_ssh(struct ctl *ctl, const char *name, const struct limits *l,
         return CTL_FAILED;
     const bool exists = was_added(dir, name, &is);
     if (!exists && files_exist("%s/%s.crt", dir, name))
-        return ctl_error("cert add: %s/%s.crt exists with other permissions, or without its "
-                         "configuration: choose another name, or `cert revoke %s` first",
-                         dir, name, name);
+        return refuse_other_rights(dir, name);
     if (!exists && files_exist("%s/%s.key", dir, name))
         return ctl_error("cert add: %s/%s.key has no certificate: remove it if a command that was "
                          "killed has left it, or choose another name",
@@ -291,6 +310,7 @@ static int add_by_ssh(struct ctl *ctl, const char *name, const struct limits *l,
         return ctl_error("%s", msg.text);
     printf("%s %s/%s.conf, %s.crt and %s.key\n", exists ? "using the existing" : "made", dir, name,
            name, name);
+    print_granted(name, &is);
     register_added(ctl, dir, name);
     d->with_ca = with_ca;
     return deploy_join(d) ? CTL_OK : CTL_FAILED;
@@ -544,6 +564,10 @@ int cmd_cert(struct ctl *ctl, const struct ctl_command *self, int argc, char **a
     if (!ctl_parse(ctl, self, entries, &argc, &argv, 1, NODES_MAX) ||
         !deploy_options_check(&deploy, "cert") || !ctl_has_conf(ctl))
         return CTL_USAGE;
+    if (strcmp(argv[1], "add") == 0 && argc > 3 && (l.uids || l.gids))
+        return ctl_usage("cert add: unexpected \"%s\": give one name, and separate IDs by commas, "
+                         "as in --uids 2001,2002%s",
+                         argv[3], deploy.ssh ? "; a host is given as --ssh=HOST" : "");
     if (deploy.ssh && (strcmp(argv[1], "add") != 0 || argc != 3))
         return ctl_usage("cert: --ssh is written as in cert add NAME --ssh=[USER@]HOST");
     if (with_ca && !(deploy.ssh && l.admin))

@@ -38,8 +38,9 @@ const char *nearest_name(const char *word, const char *const names[])
         size_t d = distance(word, n, *names, length);
         if (shorter >= PREFIX_MIN && memcmp(word, *names, shorter) == 0)
             d = MIN(d, 1);
-        if (d < best && d <= MAX((MAX(n, length) + 1) / 3, 1)) {
-            best = d;
+        const size_t rank = 2 * d + (strncmp(word, *names, n) != 0);
+        if (rank < best && d <= MAX((MAX(n, length) + 1) / 3, 1)) {
+            best = rank;
             found = *names;
         }
     }

@@ -3,7 +3,8 @@
  * nearest.h - "did you mean": the known name that is nearest to a mistyped word. Pure.
  *
  * A letter that is missing, added or wrong counts one, and so do two neighbours that changed
- * places; a third of the letters may be wrong. The beginning of a name counts as one mistake.
+ * places; a third of the letters may be wrong. The beginning of a name counts as one mistake,
+ * and wins a tie.
  */
 #pragma once
 

@@ -80,8 +80,8 @@ int relay_find(struct relay *r, unsigned ms, struct errmsg *msg)
     (void)client_guest(r->client, &rights);
     return errmsg_set(
         msg, -ERR_NOT_FOUND,
-        "its certificate opens the directory %s: %s; create that directory on another "
-        "mount, or a certificate for another directory",
+        "its certificate opens the directory %s: %s. The path counts from the volume's root, not "
+        "from a mount point: create that directory on another mount, or a certificate for another",
         rights.directory, strerror(error));
 }
 
