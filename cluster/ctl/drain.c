@@ -292,8 +292,8 @@ int drain_node(const struct ctl *ctl, struct client *c, uint32_t node, bool forc
     if (guests < 0)
         printf("It does not say whether it still serves guest mounts (raftfsctl session list).\n");
     if (guests > 0)
-        printf("It still serves %d guest mount%s (raftfsctl session list), whose open files may "
-               "fail with EIO when it stops.\n",
+        printf("It still serves %d guest mount%s (raftfsctl session list). Open files that cannot "
+               "move fail with EIO as soon as their guest leaves, or else when the node stops.\n",
                guests, guests == 1 ? "" : "s");
     printf("Once it runs again: raftfsctl node resume n%u\n", node);
     return CTL_OK;
