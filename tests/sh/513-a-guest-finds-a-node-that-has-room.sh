@@ -54,4 +54,4 @@ try:
 except OSError as e:
     assert e.errno == errno.ENFILE, e' || fail "no ENFILE"
 grep -q 'too many open files node=n2' g3.log || fail "the guest does not log it"
-grep -q 'too many open files of guests limit=mount' n2.log || fail "the node does not log it"
+grep -q 'too many open files of guests limit=mount uid=[0-9]* from=".*room' n2.log || fail "the node does not log it"

@@ -392,4 +392,38 @@ DESK(after_a_failover_a_file_is_reopened_as_its_opener_whichever_user_reads)
     T_OK(ASK(as_in(&program, 0, 0), FUSE_READ, ino, &in, NULL));
 }
 
+/* Returns how many it has got. */
+static unsigned open_all(struct kernel *k)
+{
+    const fs_ino ino = file(0444, BOSS, TEAM);
+    uint64_t handle;
+    unsigned n = 0;
+    int rc;
+
+    while ((rc = k_open(k, ino, O_RDONLY, &handle)) == 0)
+        n++;
+    T_ERRNO(ENFILE, rc);
+    return n;
+}
+
+DESK(one_user_leaves_open_files_for_the_others)
+{
+    assert_int_equal(open_all(as(ANN)), HANDLES_OF_USER);
+    assert_int_equal(open_all(as(BOB)), HANDLES_MAX - HANDLES_OF_USER);
+}
+
+DESK(the_files_of_others_do_not_count_against_a_user)
+{
+    uint64_t handle;
+
+    T_OK(k_open(as(BOB), file(0444, BOSS, TEAM), O_RDONLY, &handle));
+    assert_int_equal(open_all(as(ANN)), HANDLES_OF_USER);
+}
+
+DESK(the_guest_of_a_single_user_has_no_reserve)
+{
+    desk.rights.uids.n = desk.rights.gids.n = 0;
+    assert_int_equal(open_all(as(ANN)), HANDLES_MAX);
+}
+
 T_MAIN()
