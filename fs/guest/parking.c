@@ -86,7 +86,8 @@ static struct parked *take_due(struct guests *all, uint64_t now_ns)
 void parking_tick(struct guests *all, uint64_t now_ns)
 {
     for (struct parked *p; (p = take_due(all, now_ns));)
-        drop(p, "no node has taken them over in time");
+        drop(p, all->closing ? "this node stops before another has taken them over"
+                             : "no node has taken them over in time");
 }
 
 void parking_cancel(struct guests *all, uint64_t key, uint64_t ticket)
