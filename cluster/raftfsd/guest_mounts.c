@@ -134,10 +134,20 @@ static void record_removal(void *request, const struct removed_name *r)
     pthread_mutex_unlock(&q->s->lock);
 }
 
+static char *origin_of(void *request)
+{
+    const struct guest_request *q = request;
+    pthread_mutex_lock(&q->s->lock);
+    const struct mount *m = find_mount(q->s, q->key, q->mount);
+    char *from = m ? g_strdup(m->from) : NULL;
+    pthread_mutex_unlock(&q->s->lock);
+    return from;
+}
+
 struct guest_observer guest_mounts_observer(struct guest_request *q, uint32_t pid,
                                             struct bytes command)
 {
-    return (struct guest_observer){pid, command, count_call, record_removal, q};
+    return (struct guest_observer){pid, command, count_call, record_removal, origin_of, q};
 }
 
 void guest_mounts_report(struct guest_service *s)

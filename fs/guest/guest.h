@@ -31,6 +31,7 @@
 #define HANDLES_MAX       8192 /* of one mount; of all of a certificate, and of all: */
 #define HANDLES_OF_KEY    16384
 #define HANDLES_ALL       65536
+#define HANDLES_OF_USER   7168 /* of one user in a workstation's mount */
 /* What one mount can take to another node: locked or unlinked files, and their locks. */
 #define PARKED_FILES_MAX  1024
 #define PARKED_RANGES_MAX 16384
@@ -81,6 +82,8 @@ struct guest_observer {
     struct bytes command;
     void (*count)(void *ctx, const struct activity_row *add);
     void (*record)(void *ctx, const struct removed_name *r);
+    char *(*origin)(
+        void *ctx); /* for the log: the guest's address and name, to be freed; or NULL */
     void *ctx;
 };
 /* guests_serve with an observer, which may be NULL. */

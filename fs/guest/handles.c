@@ -38,10 +38,26 @@ void handles_free(struct guest *g)
     g_list_free(all);
 }
 
+/* With the lock held. One user of a workstation must not keep the others from logging in. */
+static bool has_used_share(const struct op *r)
+{
+    GHashTableIter all;
+    gpointer h;
+    unsigned own = g_hash_table_size(r->guest->handles); /* at most */
+
+    if (!op_from_workstation(r))
+        return false;
+    g_hash_table_iter_init(&all, r->guest->handles);
+    while (own >= HANDLES_OF_USER && g_hash_table_iter_next(&all, NULL, &h))
+        own -= ((const struct handle *)h)->opener.uid != r->who.uid;
+    return own >= HANDLES_OF_USER;
+}
+
 /* With the lock held. Returns whose handles are all taken, or NULL. A guest can create any number of mounts, so those
  * of one certificate share a limit. A file that was open on another node would be lost, so it may exceed the shared limits. */
-static const char *exhausted_limit(const struct guest *g, bool was_open)
+static const char *exhausted_limit(const struct op *r, bool was_open)
 {
+    const struct guest *g = r->guest;
     const unsigned factor = was_open ? 2 : 1;
     const struct guests *all = g->all;
     unsigned same = 0;
@@ -55,6 +71,8 @@ static const char *exhausted_limit(const struct guest *g, bool was_open)
         same += parked->key == g->key ? g_hash_table_size(parked->handles) : 0;
     if (g_hash_table_size(g->handles) >= HANDLES_MAX)
         return "mount";
+    if (!was_open && has_used_share(r))
+        return "user";
     if (same >= factor * HANDLES_OF_KEY)
         return "certificate";
     return all->handles >= factor * HANDLES_ALL ? "node" : NULL;
@@ -62,16 +80,20 @@ static const char *exhausted_limit(const struct guest *g, bool was_open)
 
 static int refuse_handle(const struct op *r, const char *limit)
 {
+    const struct guest_observer *o = r->observer;
+    g_autofree char *from = o && o->origin ? o->origin(o->ctx) : NULL;
+
     log_limited(LOG_WARN, "guest open files",
-                "too many open files of guests limit=%s directory=\"%s\": more get ENFILE", limit,
-                r->rights->directory);
+                "too many open files of guests limit=%s uid=%u from=\"%s\" directory=\"%s\": more "
+                "get ENFILE",
+                limit, r->head.uid, from ?: "", r->rights->directory);
     return -ENFILE;
 }
 
 int handle_may_add(struct op *r)
 {
     pthread_mutex_lock(&r->guest->all->lock);
-    const char *limit = exhausted_limit(r->guest, false);
+    const char *limit = exhausted_limit(r, false);
     pthread_mutex_unlock(&r->guest->all->lock);
     return limit ? refuse_handle(r, limit) : 0;
 }
@@ -90,7 +112,7 @@ int handle_add(struct op *r, fs_ino ino, int flags, struct volume_file *file, ui
     struct guests *all = g->all;
 
     pthread_mutex_lock(&all->lock);
-    const char *limit = exhausted_limit(g, *number != 0);
+    const char *limit = exhausted_limit(r, *number != 0);
     int rc = limit ? -ENFILE : g_hash_table_contains(g->handles, number) ? -EEXIST : 0;
     if (rc == 0) {
         struct handle *h = g_new0(struct handle, 1);

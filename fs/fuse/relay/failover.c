@@ -469,10 +469,11 @@ int relay_ask_node(struct relay_nodes *n, struct relay_ask *a, uint32_t node, st
         *ret_answer = answer;
     }
     if (relay_error_of(answer) == ENFILE)
-        log_limited(LOG_WARN, "open files",
-                    "too many open files node=n%u: more get ENFILE; a guest may have %d, those of "
-                    "one certificate %d, and all of a node %d",
-                    node, HANDLES_MAX, HANDLES_OF_KEY, HANDLES_ALL);
+        log_limited(
+            LOG_WARN, "open files",
+            "too many open files node=n%u: more get ENFILE; a guest may have %d, one "
+            "user of a workstation %d, the guests of one certificate %d, and all of a node %d",
+            node, HANDLES_MAX, HANDLES_OF_USER, HANDLES_OF_KEY, HANDLES_ALL);
     if (r == 0 && status == -ERR_BUSY)
         relay_pause(a->cancel, PAUSE_MS);
     if (r == 0 && !err_retryable(status) && status != -RELAY_FULL)
