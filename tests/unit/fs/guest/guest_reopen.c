@@ -186,4 +186,46 @@ TEST_WITH(another_lock_does_not_hide_that_loss, set_up_reader, tear_down)
     T_ERRNO(EIO, lock(reader, F_RDLCK));
 }
 
+/* Node 1 gets the request, but does not answer. */
+static int wait_for_lock(uint64_t handle, int type)
+{
+    delays = true;
+    return k_lock(&program, FUSE_SETLKW, f, handle, 1, type);
+}
+
+static int fail_over_at_wait(uint32_t node, uint32_t opcode)
+{
+    if (node == 1 && opcode == FUSE_SETLKW)
+        fail_over_to(2);
+    return 0;
+}
+
+TEST_WITH(the_wait_of_a_reader_for_a_lock_goes_on_at_the_next_node, set_up_reader, tear_down)
+{
+    intercept = fail_over_at_wait;
+    T_OK(wait_for_lock(reader, F_RDLCK));
+    assert_int_equal(relay_nodes_current(nodes), 2);
+    T_OK(read_through(reader));
+}
+
+TEST_WITH(the_wait_of_a_writer_does_not, set_up_reader, tear_down)
+{
+    intercept = fail_over_at_wait;
+    T_ERRNO(EIO, wait_for_lock(fh, F_WRLCK));
+}
+
+TEST_WITH(a_wait_goes_on_if_only_the_connection_breaks, set_up_reader, tear_down)
+{
+    T_OK(wait_for_lock(fh, F_WRLCK));
+    T_OK(lock(fh, F_UNLCK));
+    deliver_delayed();
+    T_OK(k_lock(&program, FUSE_SETLK, f, fh, 2, F_WRLCK));
+}
+
+TEST_WITH(a_wait_that_may_have_changed_a_lock_is_not_repeated, set_up_reader, tear_down)
+{
+    T_OK(lock(fh, F_WRLCK));
+    T_ERRNO(EIO, wait_for_lock(fh, F_RDLCK));
+}
+
 T_MAIN()
