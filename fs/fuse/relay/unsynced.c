@@ -428,11 +428,23 @@ static int serve_release(struct relay_call *c)
     return r;
 }
 
+/* A wait whose answer is lost is repeated, unless it may have converted a lock: a signal could end the second attempt,
+ * and the program would rely on the lock that it had. */
+static int send_lock(struct relay_call *c)
+{
+    int r;
+
+    do
+        r = check_locks(c) ? -ERR_IO : relay_call_send(c);
+    while (r == -ERR_CLOSED && c->head.opcode == FUSE_SETLKW && !may_be_locked(c->u, c->handle));
+    return r;
+}
+
 static int serve_setlk(struct relay_call *c)
 {
     if (c->in.lk.lk.type == F_UNLCK)
         return relay_call_send(c);
-    const int r = check_locks(c) ? -ERR_IO : relay_call_send(c);
+    const int r = send_lock(c);
     if (r < 0 || c->error)
         return r;
     outcome_locked(c);
