@@ -290,7 +290,7 @@ void relay_found(struct relay_nodes *n, uint32_t node, bool moved)
                   node, n->last, n->left_behind);
     else if (moved)
         log_event(LOG_INFO, "served by=n%u instead=n%u: open files go on", node, n->last);
-    else if (n->served && (n->last != node || n->open_files))
+    else if (n->served && (n->last != node || n->last_stops || n->open_files))
         log_event(LOG_WARN,
                   "served by=n%u instead=n%u: files that were open give EIO, except to readers "
                   "that have lost nothing",
@@ -300,6 +300,7 @@ void relay_found(struct relay_nodes *n, uint32_t node, bool moved)
     g_bytes_unref(TAKE(n->open_files));
     n->served = true;
     n->last = node;
+    n->last_stops = false;
     n->node = needs_check ? 0 : node; /* a search begins with the last one */
     n->arrivals++;
     n->record->mount = __atomic_load_n(&n->mount, __ATOMIC_RELAXED);

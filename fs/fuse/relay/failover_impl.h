@@ -66,6 +66,7 @@ struct relay_nodes {
     /* handover.c */
     pthread_t watcher;
     bool watching, ending, pinned;
+    bool last_stops;                   /* so a return to that node finds no file open */
     bool moves;                        /* so having no node is no outage */
     struct client_cancel watch_cancel; /* fired, with the lock, when there is another node */
     relay_evict_fn *evict;

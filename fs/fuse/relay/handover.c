@@ -252,6 +252,7 @@ bool relay_try_to_leave(struct relay_nodes *n, uint32_t node, enum relay_urgency
     struct relay_own q = {0};
 
     pthread_mutex_lock(&n->lock);
+    n->last_stops |= urgency == LEAVE_STOPPING && node == n->last;
     /* After a reconnection the watch begins again. Its cancel would hit a farewell that is on its way. */
     if (n->node != node || n->ending || n->pinned || relay_is_cancelled(&n->watch_cancel)) {
         pthread_mutex_unlock(&n->lock);
