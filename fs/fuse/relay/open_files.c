@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "fs/fuse/relay/open_files.h"
 
+#include "cluster/base/clock.h"
 #include "cluster/base/periodic.h"
 #include "fs/fuse/base/held_locks.h"
 #include "fs/fuse/base/slots.h"
@@ -32,6 +33,9 @@ struct open_file {
     bool has_pages; /* a request has filled one */
     bool mappable;  /* for writing: it has been open with O_RDWR */
     struct whole_lock whole;
+    uint64_t truncated_ns; /* when this mount's last truncation ended; UINT64_MAX: it has not */
+    unsigned raising;      /* drops under way that raise the size, to at most: */
+    uint64_t raising_to;
 };
 
 struct relay_files {
@@ -46,6 +50,7 @@ struct relay_files {
 
     pthread_mutex_t lock; /* guards what follows */
     GHashTable *open;     /* a set of struct open_file */
+    pthread_cond_t raised;
     unsigned n_readable;
     bool sleeping;
 };
@@ -127,9 +132,60 @@ static void record_size(struct relay_files *f, uint64_t ino, uint64_t size, bool
     pthread_mutex_unlock(&f->lock);
 }
 
+/* drop.size was asked for at asked_ns. It must not follow a later truncation by this mount, or lseek(2) would return it.
+ * A truncation waits only for a drop with a timeout, because the drop of a dirty page waits for the truncation. */
+static bool drop_and_raise(struct relay_files *f, struct page_drop drop, uint64_t asked_ns)
+{
+    pthread_mutex_lock(&f->lock);
+    struct open_file *file = g_hash_table_lookup(f->open, &drop.ino);
+    if (!file || file->truncated_ns >= asked_ns)
+        drop.size = 0;
+    const bool is_awaited = drop.size && drop.timeout_ns;
+    if (is_awaited) {
+        file->raising++;
+        file->raising_to = MAX(file->raising_to, drop.size);
+    }
+    pthread_mutex_unlock(&f->lock);
+    const bool dropped = inval_process_drop_pages(f->session, drop);
+    pthread_mutex_lock(&f->lock);
+    file = g_hash_table_lookup(f->open, &drop.ino);
+    if (is_awaited && file && file->raising && --file->raising == 0)
+        file->raising_to = 0;
+    pthread_cond_broadcast(&f->raised);
+    pthread_mutex_unlock(&f->lock);
+    return dropped;
+}
+
+static bool truncates(const struct fuse_in_header *h)
+{
+    const struct fuse_setattr_in *setattr = (const void *)(h + 1);
+    const struct fuse_open_in *opening = (const void *)(h + 1);
+
+    return (h->opcode == FUSE_SETATTR && (setattr->valid & FATTR_SIZE)) ||
+           (h->opcode == FUSE_OPEN && (opening->flags & O_TRUNC));
+}
+
+/* The kernel sends one truncation of a file at a time. */
+static void note_truncation(struct relay_files *f, const struct fuse_in_header *h,
+                            uint64_t ended_ns)
+{
+    const struct fuse_setattr_in *setattr = (const void *)(h + 1);
+    const uint64_t size = h->opcode == FUSE_SETATTR ? setattr->size : 0;
+    struct open_file *file;
+
+    pthread_mutex_lock(&f->lock);
+    while ((file = g_hash_table_lookup(f->open, &h->nodeid))) {
+        file->truncated_ns = ended_ns;
+        if (file->raising_to <= size)
+            break;
+        pthread_cond_wait(&f->raised, &f->lock);
+    }
+    pthread_mutex_unlock(&f->lock);
+}
+
 /* Growth that this mount's writes do not explain is another mount's. The drop makes the kernel discard the
  * answer, so it does what that would have done: it drops all pages, and raises the size. */
-static void before_size_is_shown(struct relay_files *f, struct inode_size shown)
+static void before_size_is_shown(struct relay_files *f, struct inode_size shown, uint64_t asked_ns)
 {
     uint64_t known = 0;
     struct eof_page *eof CLEANUP(eof_page_unref) = ref_eof_page(f, shown.ino, &known);
@@ -140,7 +196,7 @@ static void before_size_is_shown(struct relay_files *f, struct inode_size shown)
         return;
     if (shown.size > known && eof_page_is_below(eof, shown.size)) {
         eof_page_drop_begin(eof);
-        eof_page_drop_end(eof, inval_process_drop_pages(f->session, drop));
+        eof_page_drop_end(eof, drop_and_raise(f, drop, asked_ns));
     } else {
         eof_page_await_writes(eof, shown.size);
     }
@@ -165,6 +221,9 @@ void relay_files_io_begin(struct relay_files *f, struct relay_io *io,
     const struct fuse_read_in *read = (const void *)(h + 1);
     const struct fuse_write_in *write = (const void *)(h + 1);
 
+    io->began_ns = clock_mono_ns();
+    if (truncates(h))
+        note_truncation(f, h, UINT64_MAX);
     if (h->opcode == FUSE_WRITE)
         record_size(f, h->nodeid, write->offset + write->size, false);
     io->writes = h->opcode == FUSE_WRITE && (write->write_flags & FUSE_WRITE_LOCKOWNER);
@@ -185,7 +244,9 @@ void relay_files_io_end(struct relay_files *f, struct relay_io *io, const struct
     const struct inode_size shown = kernel_size_shown(h, answer);
 
     if (shown.ino)
-        before_size_is_shown(f, shown);
+        before_size_is_shown(f, shown, io->began_ns);
+    else if (truncates(h))
+        note_truncation(f, h, clock_mono_ns());
     else if (io->eof && io->writes)
         (void)eof_page_write_end(io->eof, &io->range, kernel_bytes_done(h, answer), f->session);
     else if (io->eof)
@@ -224,11 +285,14 @@ bool relay_files_is_behind_end(struct relay_files *f, uint64_t ino, uint64_t off
 
 /* --- stale pages --- */
 
-static bool drop_pages(struct relay_files *f, uint64_t ino, uint64_t size)
+/* A drop waits for the file's READs, so the first attempt may time out. */
+static bool drop_pages(struct relay_files *f, uint64_t ino, uint64_t size, uint64_t asked_ns)
 {
+    const struct page_drop brief = {.ino = ino, .size = size, .timeout_ns = EOF_PAGE_WAIT_NS},
+                           patient = {.ino = ino, .size = size};
+
     slot_park(true);
-    const bool dropped =
-        inval_process_drop_pages(f->session, (struct page_drop){.ino = ino, .size = size});
+    const bool dropped = drop_and_raise(f, brief, asked_ns) || drop_and_raise(f, patient, asked_ns);
     slot_park(false);
     return dropped;
 }
@@ -244,13 +308,14 @@ static bool may_be_older(struct relay_files *f, uint64_t ino, uint64_t stamp)
 }
 
 /* The stamp counts only afterwards, or a lock could be granted during another thread's drop. */
-static void drop_if_older(struct relay_files *f, uint64_t ino, struct guest_stamp now)
+static void drop_if_older(struct relay_files *f, uint64_t ino, struct guest_stamp now,
+                          uint64_t asked_ns)
 {
     const uint64_t stamp = now.stamp ^ marks_size(f->marks, ino);
 
     if (!may_be_older(f, ino, stamp))
         return;
-    const bool dropped = drop_pages(f, ino, now.size);
+    const bool dropped = drop_pages(f, ino, now.size, asked_ns);
     pthread_mutex_lock(&f->lock);
     struct open_file *file = g_hash_table_lookup(f->open, &ino);
     if (file && dropped) {
@@ -276,11 +341,12 @@ void relay_files_locked(struct relay_files *f, const struct fuse_in_header *h,
     pthread_mutex_unlock(&f->lock);
     if (!has_pages)
         return;
+    const uint64_t asked_ns = clock_mono_ns();
     const struct guest_stamp now = ask_for_stamp(f, h->nodeid, cancel);
     if (!now.stamp)
-        (void)drop_pages(f, h->nodeid, 0);
+        (void)drop_pages(f, h->nodeid, 0, asked_ns);
     else if (now.stamp != own)
-        drop_if_older(f, h->nodeid, now);
+        drop_if_older(f, h->nodeid, now, asked_ns);
 }
 
 void relay_files_unlocking(struct relay_files *f, const struct fuse_in_header *h,
@@ -322,6 +388,7 @@ static GArray *list_readable(struct relay_files *f)
 static void refresh(struct relay_files *f, const uint64_t *inos, size_t n)
 {
     struct enc stamps CLEANUP(enc_finish) = {0};
+    const uint64_t asked_ns = clock_mono_ns();
     struct guest_stamp now;
 
     if (relay_nodes_query(f->nodes, GUEST_STAMPS, bytes_of(inos, n * sizeof(*inos)), &f->cancel,
@@ -330,7 +397,7 @@ static void refresh(struct relay_files *f, const uint64_t *inos, size_t n)
         return;
     for (size_t i = 0; i < n; i++) {
         memcpy(&now, stamps.p + i * sizeof(now), sizeof(now));
-        drop_if_older(f, inos[i], now);
+        drop_if_older(f, inos[i], now, asked_ns);
     }
 }
 
@@ -382,6 +449,7 @@ static void restore(struct relay_files *f)
 static void files_free(struct relay_files *f)
 {
     g_hash_table_unref(f->open);
+    pthread_cond_destroy(&f->raised);
     pthread_mutex_destroy(&f->lock);
     client_cancel_finish(&f->cancel);
     g_free(f);
@@ -400,6 +468,7 @@ int relay_files_create(struct relay_nodes *nodes, struct fuse_session *session, 
     f->saved = saved;
     restore(f);
     pthread_mutex_init(&f->lock, NULL);
+    pthread_cond_init(&f->raised, NULL);
     if (client_cancel_init(&f->cancel) < 0 ||
         periodic_start(&f->thread, refresh_all, f, PERIOD_MS) < 0) {
         files_free(f);

@@ -42,6 +42,7 @@ void relay_files_unlocking(struct relay_files *f, const struct fuse_in_header *h
 
 /* A request in progress; the fields are private. */
 struct relay_io {
+    uint64_t began_ns;
     struct eof_page *eof;
     struct eof_io range;
     bool writes;
