@@ -64,6 +64,7 @@ void relay_files_opened(struct relay_files *f, uint64_t ino, int access_mode)
     if (!file) {
         file = g_new0(struct open_file, 1);
         file->ino = ino;
+        file->truncated_ns = clock_mono_ns(); /* it may have been, while it was closed */
         file->eof = eof_page_create(ino);
         file->opens = saved_add(f->saved, SAVED_GUEST_FILE, &(struct saved_count){.ino = ino},
                                 sizeof(*file->opens));
@@ -165,7 +166,7 @@ static bool truncates(const struct fuse_in_header *h)
            (h->opcode == FUSE_OPEN && (opening->flags & O_TRUNC));
 }
 
-/* The kernel sends one truncation of a file at a time. */
+/* Waits for the drops that would undo it. */
 static void note_truncation(struct relay_files *f, const struct fuse_in_header *h,
                             uint64_t ended_ns)
 {
