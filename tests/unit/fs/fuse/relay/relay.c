@@ -623,7 +623,7 @@ TEST_WITH(a_directory_that_is_not_there_is_named, set_up, tear_down)
     struct errmsg msg;
     set_all(LACKS);
     assert_int_equal(relay_find(relay, 1000, &msg), -ERR_NOT_FOUND);
-    assert_non_null(strstr(msg.text, "/home/eve: No such file or directory; "));
+    assert_non_null(strstr(msg.text, "/home/eve: No such file or directory. "));
 }
 
 /* Takes over from a process that has saved this. Returns the node that it chooses. */
