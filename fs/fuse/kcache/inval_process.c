@@ -56,7 +56,7 @@ static void send_drop(const struct message *m)
 {
     const struct page_drop *drop = &m->drop;
 
-    (void)!notify_inval_pages(device, drop->ino, drop->from);
+    (void)!notify_inval_pages(device, drop->ino, drop->from, drop->n);
     pthread_mutex_lock(&lock);
     bool is_late = m->left; /* the file may have been truncated since */
     pthread_mutex_unlock(&lock);
@@ -64,7 +64,7 @@ static void send_drop(const struct message *m)
         notify_grow(device, drop->ino, drop->size);
     /* The kernel learns a smaller size from a short read, unless this notification overtakes it.
      * The zeros past the end would then stay in its pages. */
-    (void)!notify_inval_pages(device, drop->ino, drop->from);
+    (void)!notify_inval_pages(device, drop->ino, drop->from, drop->n);
 }
 
 /* Gives the thread a table of its own with these two descriptors. */
@@ -82,7 +82,7 @@ bool inval_process_isolate(void)
 
 void inval_process_launder(uint64_t ino)
 {
-    (void)!notify_inval_pages(device, ino, 0);
+    (void)!notify_inval_pages(device, ino, 0, 0);
 }
 
 static void *notifier_main(void *arg)

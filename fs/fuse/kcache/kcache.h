@@ -169,9 +169,9 @@ void invalidate_before_growth(struct kcache *k, const struct volume_attr *a);
 /* Invalidates the attributes only, which never blocks. 0; -ENOENT: the kernel has no such inode; or
  * another negative errno. */
 int notify_inval_attr(int device, uint64_t id);
-/* Also the pages from the one with byte `from` on. Waits for those that are being read or written, so see
- * inval_process_drop_pages. */
-int notify_inval_pages(int device, uint64_t id, uint64_t from);
+/* Also the pages with the n bytes from `from` on; n 0: with all from there. Waits for those that are being read or
+ * written, so see inval_process_drop_pages. */
+int notify_inval_pages(int device, uint64_t id, uint64_t from, uint64_t n);
 /* Raises the size that the kernel knows. Waits for the last page. */
 void notify_grow(int device, uint64_t id, uint64_t size);
 
@@ -241,6 +241,7 @@ void inval_process_attach(int second_device, int wake_pipe, int users_pipe);
 struct page_drop {
     uint64_t ino;
     uint64_t from;       /* the pages before the one with this byte stay */
+    uint64_t n;          /* so do those after this many bytes from there; 0: none */
     uint64_t size;       /* the size that the kernel knows is raised to this */
     uint64_t timeout_ns; /* 0: none */
 };

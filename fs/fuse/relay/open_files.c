@@ -47,6 +47,7 @@ struct relay_files {
     struct periodic thread;
     /* Not part of open_file, for RELEASE may follow the answer to a READ at once. */
     struct read_order orders[ORDERS];
+    struct page_order *page_order;
 
     pthread_mutex_t lock; /* guards what follows */
     GHashTable *open;     /* a set of struct open_file */
@@ -108,6 +109,7 @@ void relay_files_closed(struct relay_files *f, uint64_t ino)
     if (file && --file->opens->count == 0) {
         f->n_readable -= file->readable;
         g_hash_table_remove(f->open, file);
+        page_order_forget(f->page_order, ino);
     }
     pthread_mutex_unlock(&f->lock);
 }
@@ -216,12 +218,13 @@ static void note_request(struct relay_files *f, const struct fuse_in_header *h, 
     pthread_mutex_unlock(&f->lock);
 }
 
-void relay_files_io_begin(struct relay_files *f, struct relay_io *io,
-                          const struct fuse_in_header *h)
+int relay_files_io_begin(struct relay_files *f, struct relay_io *io, struct fuse_in_header *h,
+                         const struct client_cancel *cancel)
 {
     const struct fuse_read_in *read = (const void *)(h + 1);
     const struct fuse_write_in *write = (const void *)(h + 1);
 
+    const int r = page_order_begin(f->page_order, &io->turn, h, cancel);
     io->began_ns = clock_mono_ns();
     if (truncates(h))
         note_truncation(f, h, UINT64_MAX);
@@ -236,6 +239,18 @@ void relay_files_io_begin(struct relay_files *f, struct relay_io *io,
         eof_page_write_begin(io->eof, &io->range, write->offset, write->size);
     else if (io->eof)
         eof_page_read_begin(io->eof, &io->range, read->offset, read->size);
+    return r;
+}
+
+/* A restart may repeat the parked WRITE. The next process needs it, to patch the pages that are still stale. */
+static void drop_written_pages(struct relay_files *f, const struct fuse_in_header *h, int64_t done)
+{
+    const struct fuse_write_in *write = (const void *)(h + 1);
+    const struct page_drop drop = {.ino = h->nodeid, .from = write->offset, .n = (uint64_t)done};
+
+    slot_park(true);
+    (void)inval_process_drop_pages(f->session, drop);
+    slot_park(false);
 }
 
 /* If a drop fails, the thread's next round makes up for it. */
@@ -243,16 +258,20 @@ void relay_files_io_end(struct relay_files *f, struct relay_io *io, const struct
                         struct bytes answer)
 {
     const struct inode_size shown = kernel_size_shown(h, answer);
+    const int64_t done = kernel_bytes_done(h, answer);
 
+    if (page_order_executed(f->page_order, &io->turn, done))
+        drop_written_pages(f, h, done);
     if (shown.ino)
         before_size_is_shown(f, shown, io->began_ns);
     else if (truncates(h))
         note_truncation(f, h, clock_mono_ns());
     else if (io->eof && io->writes)
-        (void)eof_page_write_end(io->eof, &io->range, kernel_bytes_done(h, answer), f->session);
+        (void)eof_page_write_end(io->eof, &io->range, done, f->session);
     else if (io->eof)
-        eof_page_read_end(io->eof, &io->range, kernel_bytes_done(h, answer));
+        eof_page_read_end(io->eof, &io->range, done);
     eof_page_unref(TAKE(io->eof));
+    page_order_end(f->page_order, &io->turn);
 }
 
 struct read_order *relay_files_read_begin(struct relay_files *f, uint64_t ino)
@@ -442,6 +461,7 @@ static void restore(struct relay_files *f)
                                        .has_pages = true,
                                        .mappable = true};
         eof_page_assume(file.eof, 0);
+        page_order_assume(f->page_order, file.ino);
         g_hash_table_add(f->open, g_memdup2(&file, sizeof(file)));
     }
     f->n_readable = g_hash_table_size(f->open);
@@ -450,6 +470,7 @@ static void restore(struct relay_files *f)
 static void files_free(struct relay_files *f)
 {
     g_hash_table_unref(f->open);
+    page_order_destroy(f->page_order);
     pthread_cond_destroy(&f->raised);
     pthread_mutex_destroy(&f->lock);
     client_cancel_finish(&f->cancel);
@@ -467,6 +488,7 @@ int relay_files_create(struct relay_nodes *nodes, struct fuse_session *session, 
     f->cancel.fd = -1;
     f->open = g_hash_table_new_full(ino_hash, g_int64_equal, file_destroy, NULL);
     f->saved = saved;
+    f->page_order = page_order_create();
     restore(f);
     pthread_mutex_init(&f->lock, NULL);
     pthread_cond_init(&f->raised, NULL);

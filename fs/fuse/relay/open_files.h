@@ -13,6 +13,7 @@
 
 #include "fs/fuse/kcache/kcache.h"
 #include "fs/fuse/relay/failover.h"
+#include "fs/fuse/relay/page_order.h"
 
 struct relay_files;
 struct fuse_in_header;
@@ -46,11 +47,13 @@ struct relay_io {
     struct eof_page *eof;
     struct eof_io range;
     bool writes;
+    struct page_turn turn;
 };
 /* Call these before any request goes to the node, and before the kernel gets the answer, which is empty if
- * none came. The second may wait for a page to be dropped (fs/fuse/kcache/eof_page.h). */
-void relay_files_io_begin(struct relay_files *f, struct relay_io *io,
-                          const struct fuse_in_header *h);
+ * none came. The first acts and returns like page_order_begin, and the second follows in any case. That may wait for
+ * pages to be dropped (page_order.h, fs/fuse/kcache/eof_page.h). */
+NODISCARD int relay_files_io_begin(struct relay_files *f, struct relay_io *io,
+                                   struct fuse_in_header *h, const struct client_cancel *cancel);
 void relay_files_io_end(struct relay_files *f, struct relay_io *io, const struct fuse_in_header *h,
                         struct bytes answer);
 

@@ -131,12 +131,13 @@ static void pass_on(struct relay_request *q)
         relay_files_closed(r->files, q->h->nodeid);
     struct read_order *order =
         kernel_fills_cache(q->h) ? relay_files_read_begin(r->files, q->h->nodeid) : NULL;
-    relay_files_io_begin(r->files, &io, q->h);
+    int err = relay_files_io_begin(r->files, &io, q->h, q->ask.cancel);
     kernel_encode(q->h);
     if (q->h->opcode == FUSE_WRITE && dirty_pages_may_buffer(q->h->nodeid))
         ((struct fuse_write_in *)(void *)(q->h + 1))->write_flags |= GUEST_WRITE_MAY_BUFFER;
     q->ask.attempt = slot_rename_attempt();
-    int err = relay_barrier_ask(q, &reply, &answer);
+    if (err == 0)
+        err = relay_barrier_ask(q, &reply, &answer);
     if (err == 0 && q->h->opcode == FUSE_LOOKUP && (r->features & FUSE_POSIX_ACL) &&
         kernel_answer_fits(q->h, answer) && kernel_error_of(answer) == EACCES)
         defer_refusal(q, &reply, &answer);

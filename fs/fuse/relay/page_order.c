@@ -1,0 +1,238 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "fs/fuse/relay/page_order.h"
+
+#include <fcntl.h>
+#include "cluster/base/clock.h"
+#include "cluster/base/thread.h"
+#include "fs/fuse/relay/failover_impl.h"
+#include "fs/fuse/relay/kernel.h"
+#include "fs/schema/schema.h"
+
+#define CANCEL_POLL_MS 50
+
+struct span {
+    uint64_t off, end; /* empty if end is 0 */
+};
+
+/* Where a file may have pages that the kernel did not drop for the next direct WRITE. It executes one write(2) of a
+ * file at a time, and drops the pages once for each. So only the READs since the previous write(2) count. */
+struct file_reads {
+    uint64_t ino;
+    struct span since_write; /* since the last direct WRITE */
+    struct span since_run;   /* since the one before a run of adjacent WRITEs, which may be one write(2) */
+    uint64_t run_end;
+};
+
+struct page_order {
+    pthread_mutex_t lock; /* guards what follows, and all turns */
+    pthread_cond_t executed;
+    GQueue turns;      /* struct page_turn, oldest first */
+    GHashTable *files; /* a set of struct file_reads */
+};
+
+struct page_order *page_order_create(void)
+{
+    struct page_order *o = g_new0(struct page_order, 1);
+
+    pthread_mutex_init(&o->lock, NULL);
+    pthread_cond_init(&o->executed, NULL);
+    o->files = g_hash_table_new_full(ino_hash, g_int64_equal, g_free, NULL);
+    return o;
+}
+
+void page_order_destroy(struct page_order *o)
+{
+    ASSERT(!o->turns.length);
+    g_hash_table_unref(o->files);
+    pthread_cond_destroy(&o->executed);
+    pthread_mutex_destroy(&o->lock);
+    g_free(o);
+}
+
+/* --- where pages may be stale; static functions need the lock from here on --- */
+
+static void widen(struct span *s, uint64_t off, uint64_t end)
+{
+    *s = (struct span){s->end ? MIN(s->off, off) : off, MAX(s->end, end)};
+}
+
+static void record_read(struct page_order *o, uint64_t ino, uint64_t off, uint64_t end)
+{
+    struct file_reads *f = g_hash_table_lookup(o->files, &ino);
+
+    if (!f) {
+        f = g_new0(struct file_reads, 1);
+        f->ino = ino;
+        g_hash_table_add(o->files, f);
+    }
+    widen(&f->since_write, off, end);
+    widen(&f->since_run, off, end);
+}
+
+static bool may_have_stale_pages(struct page_order *o, const struct page_turn *write)
+{
+    struct file_reads *f = g_hash_table_lookup(o->files, &write->ino);
+
+    if (!f)
+        return false;
+    if (write->off != f->run_end)
+        f->since_run = f->since_write;
+    return f->since_run.off < write->end && write->off < f->since_run.end;
+}
+
+static void record_write(struct page_order *o, const struct page_turn *write)
+{
+    struct file_reads *f = g_hash_table_lookup(o->files, &write->ino);
+
+    if (f) {
+        f->since_write = (struct span){0};
+        f->run_end = write->end;
+    }
+}
+
+void page_order_assume(struct page_order *o, uint64_t ino)
+{
+    pthread_mutex_lock(&o->lock);
+    record_read(o, ino, 0, UINT64_MAX);
+    pthread_mutex_unlock(&o->lock);
+}
+
+void page_order_forget(struct page_order *o, uint64_t ino)
+{
+    pthread_mutex_lock(&o->lock);
+    g_hash_table_remove(o->files, &ino);
+    pthread_mutex_unlock(&o->lock);
+}
+
+/* --- pairs of requests --- */
+
+/* One is a direct WRITE, and the other has some of its bytes in a page. */
+static bool conflict(const struct page_turn *a, const struct page_turn *b)
+{
+    return (a->kind == TURN_DIRECT_WRITE) != (b->kind == TURN_DIRECT_WRITE) && a->ino == b->ino &&
+           a->off < b->end && b->off < a->end;
+}
+
+static bool must_wait(const struct page_turn *t)
+{
+    for (const GList *l = t->link.prev; l; l = l->prev) {
+        const struct page_turn *earlier = l->data;
+        if (conflict(earlier, t) && !earlier->is_executed)
+            return true;
+    }
+    return false;
+}
+
+static uint64_t next_page(uint64_t at)
+{
+    return (at / PAGE_ORDER_UNIT + 1) * PAGE_ORDER_UNIT;
+}
+
+static bool *is_fresh(struct page_turn *write, uint64_t at)
+{
+    return &write->is_fresh[at / PAGE_ORDER_UNIT - write->off / PAGE_ORDER_UNIT];
+}
+
+/* The kernel reads a page only after the one before it in that place is stored and gone. */
+static void mark_fresh(struct page_turn *write, const struct page_turn *read)
+{
+    const uint64_t end = MIN(write->end, read->end);
+
+    for (uint64_t at = MAX(write->off, read->off); at < end; at = next_page(at))
+        *is_fresh(write, at) = true;
+}
+
+/* A fresh page stays as it is, because a program may have seen the new bytes there and changed them. */
+static void patch_stale_pages(struct page_turn *write, const struct page_turn *pages)
+{
+    const uint64_t end = MIN(write->off + write->written, pages->end);
+
+    for (uint64_t at = MAX(write->off, pages->off); at < end; at = next_page(at))
+        if (!*is_fresh(write, at))
+            memcpy(pages->data + (at - pages->off), write->data + (at - write->off),
+                   MIN(next_page(at), end) - at);
+}
+
+/* --- a request --- */
+
+static enum turn_kind kind_of(const struct fuse_in_header *h)
+{
+    const struct fuse_write_in *in = (const void *)(h + 1);
+
+    if (h->opcode != FUSE_WRITE)
+        return kernel_fills_cache(h) ? TURN_PAGE_READ : TURN_NONE;
+    if (in->write_flags & FUSE_WRITE_CACHE)
+        return TURN_PAGE_WRITE;
+    return (in->write_flags & FUSE_WRITE_LOCKOWNER) && !(in->flags & O_APPEND) ? TURN_DIRECT_WRITE
+                                                                               : TURN_NONE;
+}
+
+static void enter(struct page_order *o, struct page_turn *t)
+{
+    if (t->kind == TURN_PAGE_READ)
+        record_read(o, t->ino, t->off, t->end);
+    else if (t->kind == TURN_DIRECT_WRITE)
+        t->may_have_stale_pages = may_have_stale_pages(o, t);
+    for (const GList *l = o->turns.head; l; l = l->next) {
+        if (t->kind == TURN_PAGE_READ && conflict(l->data, t))
+            mark_fresh(l->data, t);
+        else if (t->kind == TURN_PAGE_WRITE && conflict(l->data, t))
+            patch_stale_pages(l->data, t);
+    }
+    g_queue_push_tail_link(&o->turns, &t->link);
+}
+
+int page_order_begin(struct page_order *o, struct page_turn *t, struct fuse_in_header *h,
+                     const struct client_cancel *cancel)
+{
+    struct fuse_write_in *in = (void *)(h + 1); /* fuse_read_in begins so, too */
+    int r = 0;
+
+    *t = (struct page_turn){.link.data = t, .kind = kind_of(h), .ino = h->nodeid};
+    if (t->kind == TURN_NONE)
+        return 0;
+    ASSERT(t->kind != TURN_DIRECT_WRITE || in->size <= GUEST_IO_MAX);
+    t->off = in->offset;
+    t->end = in->offset + in->size;
+    t->data = (uint8_t *)(in + 1);
+    pthread_mutex_lock(&o->lock);
+    enter(o, t);
+    while (r == 0 && must_wait(t)) {
+        if (t->kind != TURN_PAGE_WRITE && relay_is_cancelled(cancel))
+            r = -ERR_CANCELED;
+        else
+            (void)cond_wait_until(&o->executed, &o->lock, clock_deadline(CANCEL_POLL_MS));
+    }
+    pthread_mutex_unlock(&o->lock);
+    return r;
+}
+
+bool page_order_executed(struct page_order *o, struct page_turn *t, int64_t done)
+{
+    if (t->kind == TURN_NONE)
+        return false;
+    pthread_mutex_lock(&o->lock);
+    t->is_executed = true;
+    t->written = MIN((uint64_t)MAX(done, 0), t->end - t->off);
+    for (const GList *l = t->link.next; l; l = l->next) {
+        const struct page_turn *later = l->data;
+        if (!conflict(t, later))
+            continue;
+        if (later->kind == TURN_PAGE_WRITE)
+            patch_stale_pages(t, later);
+        pthread_cond_broadcast(&o->executed);
+    }
+    pthread_mutex_unlock(&o->lock);
+    return t->may_have_stale_pages && t->written > 0;
+}
+
+void page_order_end(struct page_order *o, struct page_turn *t)
+{
+    if (t->kind == TURN_NONE)
+        return;
+    pthread_mutex_lock(&o->lock);
+    if (t->kind == TURN_DIRECT_WRITE)
+        record_write(o, t);
+    g_queue_unlink(&o->turns, &t->link);
+    pthread_mutex_unlock(&o->lock);
+}

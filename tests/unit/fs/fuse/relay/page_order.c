@@ -1,0 +1,255 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Which requests for a file's pages wait for a direct WRITE, which get its bytes, and when it has pages dropped. */
+#include "fs/fuse/relay/page_order.h"
+
+#include <fcntl.h>
+#include <linux/fuse.h>
+#include <pthread.h>
+#include "cluster/client/client.h"
+#include "tests/lib/t.h"
+
+#define PAGE ((uint64_t)PAGE_ORDER_UNIT)
+#define INO  7
+
+struct request {
+    struct fuse_in_header h;
+    struct fuse_write_in in;
+    uint8_t data[2 * PAGE];
+    struct page_turn turn;
+};
+
+static struct page_order *order;
+static const struct client_cancel fired = {.fired = 1};
+
+static int set_up(void **state UNUSED)
+{
+    order = page_order_create();
+    return 0;
+}
+
+static int tear_down(void **state UNUSED)
+{
+    page_order_destroy(order);
+    return 0;
+}
+
+static struct request page_read(uint64_t off, uint32_t n)
+{
+    return (struct request){.h = {.opcode = FUSE_READ, .nodeid = INO},
+                            .in = {.offset = off, .size = n}};
+}
+
+static struct request write_of(uint64_t off, uint32_t n, uint32_t flags, int byte)
+{
+    struct request r = {.h = {.opcode = FUSE_WRITE, .nodeid = INO},
+                        .in = {.offset = off, .size = n, .write_flags = flags}};
+
+    memset(r.data, byte, n);
+    return r;
+}
+
+static struct request page_write(uint64_t off, uint32_t n)
+{
+    return write_of(off, n, FUSE_WRITE_CACHE, 'p');
+}
+
+static struct request direct_write(uint64_t off, uint32_t n)
+{
+    return write_of(off, n, FUSE_WRITE_LOCKOWNER, 'd');
+}
+
+/* False: it would have to wait. */
+static bool begin(struct request *r)
+{
+    return page_order_begin(order, &r->turn, &r->h, &fired) == 0;
+}
+
+/* True: pages are to be dropped. */
+static bool execute(struct request *r)
+{
+    return page_order_executed(order, &r->turn, r->in.size);
+}
+
+static void end(struct request *r)
+{
+    page_order_end(order, &r->turn);
+}
+
+static bool serve(struct request r)
+{
+    assert_true(begin(&r));
+    const bool drops = execute(&r);
+    end(&r);
+    return drops;
+}
+
+static bool waits_for(struct request first, struct request second)
+{
+    assert_true(begin(&first));
+    const bool waits = !begin(&second);
+    end(&second);
+    end(&first);
+    return waits;
+}
+
+/* It has the direct WRITE's bytes from `from` up to `to`, and its own elsewhere. */
+static void assert_patched(const struct request *pages, uint64_t from, uint64_t to)
+{
+    for (uint64_t i = 0; i < pages->in.size; i++)
+        assert_int_equal(pages->data[i], from <= i && i < to ? 'd' : 'p');
+}
+
+/* --- turns --- */
+
+TEST_WITH(a_page_is_read_after_a_write_to_it, set_up, tear_down)
+{
+    assert_true(waits_for(direct_write(PAGE - 1, 1), page_read(0, PAGE)));
+}
+
+TEST_WITH(a_write_waits_for_its_page_to_be_read, set_up, tear_down)
+{
+    assert_true(waits_for(page_read(0, PAGE), direct_write(10, 1)));
+}
+
+TEST_WITH(a_write_waits_for_its_page_to_be_stored, set_up, tear_down)
+{
+    assert_true(waits_for(page_write(0, PAGE), direct_write(10, 1)));
+}
+
+TEST_WITH(another_page_does_not_wait, set_up, tear_down)
+{
+    assert_false(waits_for(direct_write(0, PAGE), page_read(PAGE, PAGE)));
+}
+
+TEST_WITH(another_file_does_not_wait, set_up, tear_down)
+{
+    struct request other = page_read(0, PAGE);
+
+    other.h.nodeid++;
+    assert_false(waits_for(direct_write(0, PAGE), other));
+}
+
+TEST_WITH(nothing_waits_for_an_append, set_up, tear_down)
+{
+    struct request append = direct_write(10, 1);
+
+    append.in.flags = O_APPEND;
+    assert_false(waits_for(append, page_read(0, PAGE)));
+}
+
+/* --- stale pages --- */
+
+TEST_WITH(a_stale_page_gets_the_bytes_of_the_write, set_up, tear_down)
+{
+    struct request write = direct_write(PAGE - 3, 8), pages = page_write(0, 2 * PAGE);
+
+    assert_true(begin(&write));
+    (void)execute(&write);
+    assert_true(begin(&pages));
+    assert_patched(&pages, PAGE - 3, PAGE + 5);
+    end(&pages);
+    end(&write);
+}
+
+static void *begin_on_a_thread(void *request)
+{
+    return begin(request) ? request : NULL;
+}
+
+/* Nothing else shows from outside that a request is queued. */
+static bool is_queued(struct request *earlier)
+{
+    struct request probe = direct_write(earlier->in.offset, 1);
+    const bool waits = !begin(&probe);
+
+    end(&probe);
+    return waits;
+}
+
+TEST_WITH(a_page_that_comes_early_waits_for_those_bytes, set_up, tear_down)
+{
+    struct request write = direct_write(10, 8), page = page_write(0, PAGE);
+    pthread_t thread;
+    void *has_begun;
+
+    assert_true(begin(&write));
+    T_OK(pthread_create(&thread, NULL, begin_on_a_thread, &page));
+    T_EVENTUALLY(is_queued(&page));
+    (void)execute(&write);
+    T_OK(pthread_join(thread, &has_begun));
+    assert_non_null(has_begun);
+    assert_patched(&page, 10, 18);
+    end(&page);
+    end(&write);
+}
+
+TEST_WITH(a_page_gets_only_what_the_node_has_written, set_up, tear_down)
+{
+    for (int64_t done = -1; done < 8; done++) {
+        struct request write = direct_write(0, 8), page = page_write(0, PAGE);
+
+        assert_true(begin(&write));
+        (void)!page_order_executed(order, &write.turn, done);
+        assert_true(begin(&page));
+        assert_patched(&page, 0, (uint64_t)MAX(done, 0));
+        end(&page);
+        end(&write);
+    }
+}
+
+TEST_WITH(a_page_that_was_read_again_is_not_patched, set_up, tear_down)
+{
+    struct request write = direct_write(PAGE - 3, 8), pages = page_write(0, 2 * PAGE);
+
+    assert_true(begin(&write));
+    (void)execute(&write);
+    (void)serve(page_read(PAGE, PAGE));
+    assert_true(begin(&pages));
+    assert_patched(&pages, PAGE - 3, PAGE);
+    end(&pages);
+    end(&write);
+}
+
+/* --- drops --- */
+
+TEST_WITH(a_write_drops_a_page_that_was_read, set_up, tear_down)
+{
+    (void)serve(page_read(PAGE, PAGE));
+    assert_true(serve(direct_write(PAGE, 1)));
+}
+
+TEST_WITH(a_write_elsewhere_drops_nothing, set_up, tear_down)
+{
+    (void)serve(page_read(PAGE, PAGE));
+    assert_false(serve(direct_write(0, PAGE)));
+}
+
+TEST_WITH(a_page_from_before_the_previous_write_is_left_to_the_kernel, set_up, tear_down)
+{
+    (void)serve(page_read(PAGE, PAGE));
+    (void)serve(direct_write(0, 1));
+    assert_false(serve(direct_write(PAGE, 1)));
+}
+
+TEST_WITH(adjacent_writes_count_as_one_call, set_up, tear_down)
+{
+    (void)serve(page_read(2 * PAGE, PAGE));
+    (void)serve(direct_write(0, PAGE));
+    (void)serve(direct_write(PAGE, PAGE));
+    assert_true(serve(direct_write(2 * PAGE, 1)));
+}
+
+TEST_WITH(after_a_restart_any_page_may_be_stale, set_up, tear_down)
+{
+    page_order_assume(order, INO);
+    assert_true(serve(direct_write(100 * PAGE, 1)));
+}
+
+TEST_WITH(a_closed_file_has_no_stale_pages, set_up, tear_down)
+{
+    (void)serve(page_read(0, PAGE));
+    page_order_forget(order, INO);
+    assert_false(serve(direct_write(0, 1)));
+}
+
+T_MAIN()
