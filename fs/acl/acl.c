@@ -175,6 +175,36 @@ bool acl_may_setgid(const struct volume_caller *who, uint32_t uid, uint32_t gid)
     return acl_caller_in_group(who, gid) || capable_on_inode(who, CAP_FSETID, uid, gid);
 }
 
+/* utimes(2): the owner may set any time. With write permission, both times may be set to now. A
+ * truncation sets mtime by itself. */
+static int check_times(const struct volume_attr *a, const struct volume_caller *who, unsigned which)
+{
+    const unsigned present = VOLUME_ATIME_NOW | VOLUME_MTIME_NOW;
+
+    if (!(which & (VOLUME_ATIME | VOLUME_MTIME | present)) || owner_or_capable(who, a->uid))
+        return 0;
+    if (which & (VOLUME_ATIME | VOLUME_MTIME))
+        return -EPERM;
+    if ((which & present) == present)
+        return W_OK;
+    return (which & VOLUME_SIZE) && (which & present) == VOLUME_MTIME_NOW ? 0 : -EPERM;
+}
+
+int acl_check_setattr(const struct volume_attr *a, const struct volume_caller *who, unsigned which,
+                      const struct volume_attr *want)
+{
+    const bool owns = who->uid == a->uid;
+    const bool keeps_owner = !(which & VOLUME_UID) || (owns && want->uid == a->uid);
+    const bool joins = !(which & VOLUME_GID) ||
+                       (owns && (want->gid == a->gid || acl_caller_in_group(who, want->gid)));
+
+    if (!(keeps_owner && joins) && !capable_on_inode(who, CAP_CHOWN, a->uid, a->gid))
+        return -EPERM;
+    if ((which & VOLUME_MODE) && !owner_or_capable(who, a->uid))
+        return -EPERM;
+    return check_times(a, who, which);
+}
+
 /* Unlike acl(5), Linux ignores an ACL whose mask is empty: named users then count as others. */
 bool acl_matters(const struct volume_attr *a, const struct volume_caller *who)
 {

@@ -73,6 +73,10 @@ void acl_grant_all(struct acl *acl, uint32_t uid);
 bool acl_caller_in_group(const struct volume_caller *who, uint32_t gid);
 /* Whether it may leave the setgid bit on a file with this owner and group, when it sets the mode. */
 bool acl_may_setgid(const struct volume_caller *who, uint32_t uid, uint32_t gid);
+/* Linux's check of a new mode, owner, group or times; not of a size. which, want: as for volume_setattr.
+ * 0; -EPERM; or W_OK: it takes write permission. */
+NODISCARD int acl_check_setattr(const struct volume_attr *a, const struct volume_caller *who,
+                                unsigned which, const struct volume_attr *want);
 /* Linux's check of `mask` (R_OK, W_OK, X_OK) on a file with this access ACL. acl NULL or empty: it has
  * none. */
 bool acl_permits(const struct acl *acl, const struct volume_attr *a,

@@ -133,6 +133,11 @@ static enum fsetid_verdict verdict_of(const struct fuse_in_header *h)
     return FSETID_UNTOLD;
 }
 
+bool channel_clears_setid(void)
+{
+    return killpriv_v2;
+}
+
 enum fsetid_verdict channel_fsetid(void)
 {
     return fsetid;

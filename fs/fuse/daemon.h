@@ -159,8 +159,9 @@ NODISCARD int permission_check_open(struct request *r, fs_ino ino, int flags);
 /* For a CREATE that finds a file under its name: the kernel checks nothing then. -ESTALE: only it can tell. */
 NODISCARD int permission_check_existing(struct request *r, fs_ino dir, const struct volume_attr *a,
                                         int flags);
-NODISCARD int permission_check_truncate(struct request *r, fs_ino ino); /* by name */
-NODISCARD int permission_check_chmod(struct request *r, fs_ino ino, uint32_t mode);
+/* which, want: as for volume_setattr. Not for ftruncate(2), which its descriptor permits. */
+NODISCARD int permission_check_setattr(struct request *r, fs_ino ino, unsigned which,
+                                       const struct volume_attr *want);
 /* Before an extended attribute changes, if it is an ACL. Reads the caller's groups where setgid depends on them. */
 NODISCARD int permission_check_acl(struct request *r, fs_ino ino, const char *xattr);
 
@@ -254,6 +255,7 @@ void channel_serve(const struct daemon *d, struct fuse_in_header *h, size_t n);
  * suid and sgid, and whether a new ACL clears sgid. */
 enum fsetid_verdict { FSETID_UNTOLD, FSETID_GRANTED, FSETID_REFUSED };
 enum fsetid_verdict channel_fsetid(void);
+bool channel_clears_setid(void); /* false: the kernel clears suid and sgid itself, with a SETATTR */
 bool channel_may_be_fenced(void); /* lock_fence_covers that request */
 const struct fuse_in_header *channel_request(void); /* itself, as the handlers see it */
 /* Before this thread answers a GETATTR, which may have been a STATX (fs/statx.h). */

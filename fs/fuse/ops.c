@@ -196,7 +196,7 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st UNUSED, i
     struct handle *h CLEANUP(handle_unref) = fi && (which & VOLUME_SIZE) ? handle_ref(fi) : NULL;
     struct request r;
     struct fuse_attr synth;
-    int err = 0;
+    int err;
 
     if (!request_begin_change(&r, req))
         return;
@@ -216,10 +216,7 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st UNUSED, i
         reply_setattr(&r, ino, which, volume_file_setattr(h->file, &r.who, which, &in, &out), &out);
         return;
     }
-    if (which & VOLUME_SIZE)
-        err = permission_check_truncate(&r, ino);
-    else if (which & VOLUME_MODE)
-        err = permission_check_chmod(&r, ino, in.mode);
+    err = permission_check_setattr(&r, ino, which, &in);
     if (err == 0)
         err = volume_setattr(r.d->volume, ino, &r.who, which, &in, &out);
     reply_setattr(&r, ino, which, err, &out);

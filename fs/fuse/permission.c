@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * permission.c - a second permission check for files that are open on this mount.
+ * permission.c - a second permission check, where the kernel may have used stale attributes.
  *
  * The kernel asks for a file's attributes before it checks a permission. But it discards the reply if a
  * process writes to the file meanwhile, and uses what it had. Next to a busy writer it never learns that
  * another mount has revoked a permission. It cannot be forced to accept attributes, so raftfs denies what
  * the kernel should have denied.
+ *
+ * To check ownership it does not ask at all. Unless it has just looked the file up, it goes by the owner that it
+ * saw last, however long ago: for a descriptor, a working directory or the mount's root.
  *
  * A CREATE that finds an existing file is checked only here.
  *
@@ -118,22 +121,45 @@ int permission_check_existing(struct request *r, fs_ino dir, const struct volume
     return err == 1 ? -ESTALE : err;
 }
 
-int permission_check_truncate(struct request *r, fs_ino ino)
+/* Before Linux 5.11 the kernel clears suid and sgid on behalf of any writer. */
+static bool may_be_for_write(const struct volume_attr *a, unsigned which, uint32_t mode)
 {
-    return check_access(r, ino, W_OK);
+    return which == VOLUME_MODE && !channel_clears_setid() && S_ISREG(a->mode) &&
+           (mode | (a->mode & (S_ISUID | S_ISGID))) == a->mode;
 }
 
-int permission_check_chmod(struct request *r, fs_ino ino, uint32_t mode)
+/* A rootless overlayfs sets the times of a file that it copies up. It has the capabilities of its mounter for that,
+ * but /proc shows those of the caller, who may have the same user ID. */
+static bool may_be_copy_up(const struct request *r, unsigned which)
 {
+    return which == (VOLUME_ATIME | VOLUME_MTIME) && !caller_shares_namespace(&r->who);
+}
+
+/* tar(1) and rsync(1) make these calls for each file, so /proc is not read for the owner. Root is rarely without its
+ * capabilities, and is checked only for the mode of an open file. Without a write-back cache, the kernel sets no times
+ * of its own. */
+int permission_check_setattr(struct request *r, fs_ino ino, unsigned which,
+                             const struct volume_attr *want)
+{
+    struct volume *v = r->d->volume;
     struct volume_attr a;
 
-    /* Before Linux 5.11 the kernel clears suid and sgid on behalf of any writer. */
-    bool refused = in_doubt(r, ino, &a) && (mode | (a.mode & (S_ISUID | S_ISGID))) != a.mode &&
-                   surely_not_owner(r, &a);
-    return refused ? -EPERM : 0;
+    if (which & VOLUME_SIZE)
+        return check_access(r, ino, W_OK);
+    if (which == 0 || r->who.may_be_mapped || attr_cache_has(r->d->kcache, ino))
+        return 0;
+    if (r->who.uid == 0 && !((which & VOLUME_MODE) && volume_is_open(v, ino)))
+        return 0;
+    int err = volume_getattr(v, ino, &a);
+    if (err || r->who.uid == a.uid || may_be_for_write(&a, which, want->mode) ||
+        !capabilities_are_known(&r->who))
+        return err;
+    err = acl_check_setattr(&a, &r->who, which, want);
+    if (err == W_OK)
+        return access_of(r, &a, W_OK) == -EACCES ? -EACCES : 0;
+    return err && !may_be_copy_up(r, which) ? err : 0;
 }
 
-/* For a descriptor the kernel goes by the owner that it saw last, however long ago. */
 int permission_check_acl(struct request *r, fs_ino ino, const char *xattr)
 {
     struct volume_attr a;

@@ -26,40 +26,18 @@ int permissions_open(struct volume *v, const struct volume_attr *a, const struct
     return rc == 0 && (flags & O_NOATIME) && !owns(a, who) ? -EPERM : rc;
 }
 
-/* utimes(2): the owner may set any time. With write permission, both times may be set to now. A
- * truncation sets mtime by itself. */
-static int check_times(struct volume *v, const struct volume_attr *a,
-                       const struct volume_caller *who, unsigned which)
-{
-    const unsigned present = VOLUME_ATIME_NOW | VOLUME_MTIME_NOW;
-
-    if (!(which & (VOLUME_ATIME | VOLUME_MTIME | present)) || owns(a, who))
-        return 0;
-    if (which & (VOLUME_ATIME | VOLUME_MTIME))
-        return -EPERM;
-    if ((which & present) == present)
-        return volume_access(v, a, who, W_OK);
-    return (which & VOLUME_SIZE) && (which & present) == VOLUME_MTIME_NOW ? 0 : -EPERM;
-}
-
 int permissions_setattr(struct volume *v, const struct volume_attr *a,
                         const struct volume_caller *who, unsigned which, struct volume_attr *want,
                         bool opened)
 {
-    uint32_t gid = which & VOLUME_GID ? want->gid : a->gid;
-    bool joins = gid == a->gid || acl_caller_in_group(who, gid);
-    bool chowns = capable_on_inode(who, CAP_CHOWN, a->uid, a->gid);
+    const int rc = acl_check_setattr(a, who, which, want);
 
-    if ((which & VOLUME_UID) && !chowns && !(who->uid == a->uid && want->uid == a->uid))
-        return -EPERM;
-    if ((which & VOLUME_GID) && !chowns && !(who->uid == a->uid && joins))
-        return -EPERM;
-    if ((which & VOLUME_MODE) && !owns(a, who))
-        return -EPERM;
-    if ((which & VOLUME_MODE) && !acl_may_setgid(who, a->uid, gid))
+    if (rc < 0)
+        return rc;
+    if ((which & VOLUME_MODE) &&
+        !acl_may_setgid(who, a->uid, which & VOLUME_GID ? want->gid : a->gid))
         want->mode &= ~(uint32_t)S_ISGID;
-    int rc = (which & VOLUME_SIZE) && !opened ? volume_access(v, a, who, W_OK) : 0;
-    return rc ? rc : check_times(v, a, who, which);
+    return rc == W_OK || ((which & VOLUME_SIZE) && !opened) ? volume_access(v, a, who, W_OK) : 0;
 }
 
 int permissions_mknod(const struct volume_caller *who, uint32_t mode, uint32_t rdev)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Who may open a file that a CREATE finds; the test is /proc and the volume. */
+/* Who may open a file that a CREATE finds, or change its attributes; the test is /proc and the volume. */
 #include <errno.h>
 #include <fcntl.h>
 #include "fs/acl/acl.h"
@@ -11,13 +11,16 @@
 #define OTHER 1001
 
 static struct scene {
-    bool hidden, capable, member, open;
+    bool hidden, capable, member, open, old_kernel;
     uint32_t dir_mode;
+    uint32_t file_mode; /* unless 0, every inode is a file of OWNER */
+    unsigned proc_reads, getattrs;
 } scene;
 
 static const struct capabilities *read_scene(struct capability_source *self UNUSED)
 {
     static struct capabilities c;
+    scene.proc_reads++;
     c.effective = scene.capable ? UINT64_MAX : 0;
     return scene.hidden ? NULL : &c;
 }
@@ -37,7 +40,10 @@ bool volume_is_open(struct volume *v UNUSED, fs_ino ino UNUSED)
 
 int volume_getattr(struct volume *v UNUSED, fs_ino ino, struct volume_attr *ret)
 {
+    scene.getattrs++;
     *ret = (struct volume_attr){.ino = ino, .mode = S_IFDIR | scene.dir_mode};
+    if (scene.file_mode)
+        *ret = (struct volume_attr){.ino = ino, .mode = S_IFREG | scene.file_mode, .uid = OWNER};
     return 0;
 }
 
@@ -50,6 +56,17 @@ int volume_access(struct volume *v UNUSED, const struct volume_attr *a,
 bool attr_cache_has(struct kcache *k UNUSED, fs_ino ino UNUSED)
 {
     return false;
+}
+
+bool channel_clears_setid(void)
+{
+    return !scene.old_kernel;
+}
+
+bool caller_shares_namespace(const struct volume_caller *who UNUSED)
+{
+    scene.proc_reads++;
+    return true;
 }
 
 static int check(struct scene s, uint32_t uid, uint32_t mode, int flags)
@@ -118,6 +135,41 @@ TEST(a_former_owner_changes_no_acl)
     assert_int_equal(permission_check_acl(&r, 5, "user.a"), 0);
     scene.capable = true;
     assert_int_equal(permission_check_acl(&r, 5, ACL_XATTR_ACCESS), 0);
+}
+
+/* Sets the mode 0755, or OWNER, or times, on a file with the mode 04755. */
+static int set(struct scene s, uint32_t uid, unsigned which)
+{
+    struct daemon d = {0};
+    struct request r = {.d = &d, .who = {.uid = uid, .gid = uid, .source = &proc}};
+    const struct volume_attr want = {.mode = S_IFREG | 0755, .uid = OWNER};
+    scene = s;
+    scene.file_mode = 04755;
+    return permission_check_setattr(&r, 5, which, &want);
+}
+
+TEST(a_stranger_may_clear_setuid_only_where_the_kernel_does_that_for_a_write)
+{
+    assert_int_equal(set(plain, OTHER, VOLUME_MODE), -EPERM);
+    assert_int_equal(set((struct scene){.old_kernel = true}, OTHER, VOLUME_MODE), 0);
+}
+
+TEST(the_owner_sets_attributes_without_a_read_of_proc)
+{
+    assert_int_equal(set(plain, OWNER, VOLUME_MODE | VOLUME_UID | VOLUME_ATIME | VOLUME_MTIME), 0);
+    assert_int_equal(scene.proc_reads, 0);
+}
+
+TEST(root_sets_owners_and_times_without_any_read)
+{
+    assert_int_equal(set((struct scene){.open = true}, 0, VOLUME_UID | VOLUME_MTIME), 0);
+    assert_int_equal(scene.proc_reads + scene.getattrs, 0);
+}
+
+TEST(root_needs_a_capability_for_the_mode_of_an_open_file)
+{
+    assert_int_equal(set((struct scene){.open = true}, 0, VOLUME_MODE), -EPERM);
+    assert_int_equal(set((struct scene){.open = true, .capable = true}, 0, VOLUME_MODE), 0);
 }
 
 T_MAIN()
