@@ -19,7 +19,8 @@ struct span {
 struct file_reads {
     uint64_t ino;
     struct span since_write; /* since the last direct WRITE */
-    struct span since_run;   /* since the one before a run of adjacent WRITEs, which may be one write(2) */
+    struct span
+        since_run; /* since the one before a run of adjacent WRITEs, which may be one write(2) */
     uint64_t run_end;
 };
 

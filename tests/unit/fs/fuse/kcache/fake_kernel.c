@@ -15,6 +15,8 @@ bool inval_process_drop_pages(struct fuse_session *session UNUSED, struct page_d
 {
     if (kernel.refuses)
         return false;
+    if (kernel.on_drop)
+        TAKE(kernel.on_drop)();
     kernel.size = drop.size;
     kernel.from = drop.from;
     kernel.drops++;

@@ -13,6 +13,7 @@ extern struct fake_kernel {
     _Atomic uint64_t size;   /* that the last one gave */
     _Atomic uint64_t from;   /* where it began */
     bool refuses;            /* they fail */
+    void (*on_drop)(void);   /* runs during the next one, before it raises the size */
 } kernel;
 
 struct pair kernel_begin(struct pair w);

@@ -51,6 +51,50 @@ TEST(another_mounts_write_is_invalidated_once_with_the_new_size)
     kernel_end(&w);
 }
 
+static void answer_truncation(void)
+{
+    const struct volume_attr a = {.ino = kernel.file.entry->ino, .mode = S_IFREG};
+    mtime_mask_record(kernel.k, a.ino, REPLY_SETATTR, &a);
+}
+
+static void answer_truncating_open(void)
+{
+    mtime_mask_opened(&kernel.file, false, true);
+}
+
+/* After another mount has written six bytes. */
+static struct pair drop_during(void (*event)(void))
+{
+    struct pair w = kernel_begin(pair_with_file(O_RDWR));
+    write_elsewhere(&w, w.ino, "theirs");
+    kernel.on_drop = event;
+    assert_true(read_drops_pages(&w));
+    return w;
+}
+
+TEST(a_drop_does_not_undo_a_truncation)
+{
+    struct pair w = drop_during(answer_truncation);
+    assert_int_equal(kernel.size, 0);
+    kernel_end(&w);
+}
+
+TEST(a_drop_does_not_undo_a_truncating_open)
+{
+    struct pair w = drop_during(answer_truncating_open);
+    assert_int_equal(kernel.size, 0);
+    kernel_end(&w);
+}
+
+/* The other mount has written between the truncation and its reply. */
+TEST(a_size_that_was_ignored_for_a_truncation_is_raised_the_next_time)
+{
+    struct pair w = drop_during(answer_truncation);
+    assert_true(drops_pages(&w));
+    assert_int_equal(kernel.size, 6);
+    kernel_end(&w);
+}
+
 TEST(a_later_write_of_this_mount_does_not_hide_another_mounts)
 {
     struct pair w = kernel_begin(pair_with_file(O_RDWR));
