@@ -86,17 +86,25 @@ static bool is_for_writing(int flags)
     return (flags & O_ACCMODE) != O_RDONLY || (flags & O_TRUNC);
 }
 
+/* The file is in use here before its link count is read, so a reclaimer that asks later hears of it. The caller puts
+ * *ret, also after an error. */
+static int begin_open(struct volume *v, fs_ino ino, uint64_t *ret_session, struct vnode **ret,
+                      struct inode *ret_inode)
+{
+    int rc = volume_need_session(v, ret_session);
+    if (rc)
+        return rc;
+    *ret = vnode_get(v, ino);
+    return vnode_newest(*ret, ret_inode);
+}
+
 int volume_file_open(struct volume *v, fs_ino ino, int flags, const struct volume_caller *who,
                      struct volume_file **ret)
 {
     uint64_t session = 0;
-    int rc = volume_need_session(v, &session);
-    if (rc)
-        return rc;
-    /* In use here before the link count is read: a reclaimer that asks later hears of it. */
-    struct vnode *vn CLEANUP(vnode_put) = vnode_get(v, ino);
+    struct vnode *vn CLEANUP(vnode_put) = NULL;
     struct inode n;
-    rc = vnode_newest(vn, &n);
+    int rc = begin_open(v, ino, &session, &vn, &n);
     if (rc == 0)
         rc = vnode_await_usable(vn, &n, flags);
     if (rc)
@@ -137,12 +145,9 @@ int volume_file_import(struct volume *v, fs_ino ino, int flags, uint32_t exporte
                        struct volume_file **ret)
 {
     uint64_t session = 0;
-    int rc = volume_need_session(v, &session);
-    if (rc)
-        return rc;
-    struct vnode *vn CLEANUP(vnode_put) = vnode_get(v, ino);
+    struct vnode *vn CLEANUP(vnode_put) = NULL;
     struct inode n;
-    rc = vnode_newest(vn, &n);
+    int rc = begin_open(v, ino, &session, &vn, &n);
     if (rc)
         return rc;
     if (!S_ISREG(n.mode))
