@@ -19,13 +19,17 @@
 #include "fs/fuse/kcache/kcache_impl.h"
 
 #define POLL_NS 100000000
+/* notify_grow sets the size at once. But it then waits for a page, whose write-back may wait for a truncation. */
+#define RAISE_NS UINT64_C(1000000000)
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static pthread_cond_t finished = PTHREAD_COND_INITIALIZER;
+static pthread_cond_t raised = PTHREAD_COND_INITIALIZER;
 static int device = -1; /* the second descriptor; -1: there is no helper */
 static int wake = -1;   /* a byte activates the helper; -1: it is active, or there is none */
 static int users = -1;  /* the helper stays while this is open */
 static GSList *overdue; /* struct message whose sender has left */
+static GSList *raising; /* struct message in notify_grow */
 
 void inval_process_attach(int second_device, int wake_pipe, int users_pipe)
 {
@@ -36,9 +40,10 @@ void inval_process_attach(int second_device, int wake_pipe, int users_pipe)
 
 struct message {
     struct page_drop drop;
-    bool sent, failed; /* guarded by the lock */
-    bool left;         /* its sender has stopped waiting */
-    size_t n;          /* bytes in `ready`: encoded messages to send instead */
+    bool sent, failed;  /* guarded by the lock */
+    bool left;          /* its sender has stopped waiting */
+    uint64_t raised_ns; /* while it is in `raising`: by then the size counts as set */
+    size_t n;           /* bytes in `ready`: encoded messages to send instead */
     uint8_t ready[];
 };
 
@@ -52,16 +57,52 @@ static void send_ready(const struct message *m)
     }
 }
 
-static void send_drop(const struct message *m)
+/* Once the sender has left, nothing can say whether the file was truncated. */
+static void raise_size(struct message *m)
+{
+    const struct page_drop *drop = &m->drop;
+
+    pthread_mutex_lock(&lock);
+    if (drop->size && !m->left && (!drop->is_size_current || drop->is_size_current(drop))) {
+        m->raised_ns = clock_mono_ns() + RAISE_NS;
+        raising = g_slist_prepend(raising, m);
+        pthread_mutex_unlock(&lock);
+        notify_grow(device, drop->ino, drop->size);
+        pthread_mutex_lock(&lock);
+        raising = g_slist_remove(raising, m);
+        pthread_cond_broadcast(&raised);
+    }
+    pthread_mutex_unlock(&lock);
+}
+
+/* With the lock held. 0: no larger size is on its way. */
+static uint64_t raises_end_ns(uint64_t ino, uint64_t size)
+{
+    uint64_t end_ns = 0;
+
+    for (const GSList *l = raising; l; l = l->next) {
+        const struct message *m = l->data;
+        if (m->drop.ino == ino && m->drop.size > size)
+            end_ns = MAX(end_ns, m->raised_ns);
+    }
+    return end_ns;
+}
+
+void inval_process_await_raises(uint64_t ino, uint64_t size)
+{
+    pthread_mutex_lock(&lock);
+    const uint64_t until_ns = raises_end_ns(ino, size);
+    while (raises_end_ns(ino, size) && cond_wait_until(&raised, &lock, until_ns))
+        ;
+    pthread_mutex_unlock(&lock);
+}
+
+static void send_drop(struct message *m)
 {
     const struct page_drop *drop = &m->drop;
 
     (void)!notify_inval_pages(device, drop->ino, drop->from, drop->n);
-    pthread_mutex_lock(&lock);
-    bool is_late = m->left; /* the file may have been truncated since */
-    pthread_mutex_unlock(&lock);
-    if (!is_late)
-        notify_grow(device, drop->ino, drop->size);
+    raise_size(m);
     /* The kernel learns a smaller size from a short read, unless this notification overtakes it.
      * The zeros past the end would then stay in its pages. */
     (void)!notify_inval_pages(device, drop->ino, drop->from, drop->n);

@@ -16,6 +16,27 @@
 #define INVALIDATIONS_MAX 100
 #define CANCEL_POLL_NS    UINT64_C(50000000)
 
+static bool is_size_current(const struct page_drop *drop)
+{
+    struct bucket *b = bucket_lock(drop->owner, drop->ino);
+    const struct open_pages *o = entry_find_open(b, drop->ino);
+    const bool is_current = o && o->size_set_ns < drop->size_ns;
+
+    bucket_unlock(b);
+    return is_current;
+}
+
+void invalidate_before_truncation(struct kcache *k, fs_ino ino, uint64_t size)
+{
+    struct bucket *b = bucket_lock(k, ino);
+    struct open_pages *o = entry_find_open(b, ino);
+
+    if (o)
+        o->size_set_ns = clock_mono_ns();
+    bucket_unlock(b);
+    inval_process_await_raises(ino, size);
+}
+
 static void drop_if_stale(struct kcache *k, fs_ino ino, uint64_t timeout_ns, bool is_parked)
 {
     struct bucket *b = bucket_lock(k, ino);
@@ -28,10 +49,17 @@ static void drop_if_stale(struct kcache *k, fs_ino ino, uint64_t timeout_ns, boo
     struct volume_data now;
 
     bucket_unlock(b);
-    if (!stale || !volume_get_data(k->volume, ino, &now))
+    if (!stale)
         return;
-    const struct page_drop drop = {
-        .ino = ino, .size = grows ? now.size : 0, .timeout_ns = timeout_ns};
+    const uint64_t size_ns = clock_mono_ns();
+    if (!volume_get_data(k->volume, ino, &now))
+        return;
+    const struct page_drop drop = {.ino = ino,
+                                   .size = grows ? now.size : 0,
+                                   .timeout_ns = timeout_ns,
+                                   .is_size_current = is_size_current,
+                                   .owner = k,
+                                   .size_ns = size_ns};
     eof_page_drop_begin(eof);
     bool dropped = (is_parked || ++k->page_invalidations <= INVALIDATIONS_MAX) &&
                    inval_process_drop_pages(k->session, drop);
@@ -41,13 +69,14 @@ static void drop_if_stale(struct kcache *k, fs_ino ino, uint64_t timeout_ns, boo
         return;
     b = bucket_lock(k, ino);
     o = entry_find_open(b, ino);
-    if (o) {
+    /* After a truncation the file stays stale, because the other mount's change may be the later one. */
+    if (o && (!drop.size || o->size_set_ns < size_ns)) {
         o->version = MAX(o->version, version);
         mtime_mask_dropped(entry_find(b, ino), drop.size);
-    }
-    if (o && o->stale_serial <= serial) {
-        o->stale_serial = 0;
-        o->rolled_back = false;
+        if (o->stale_serial <= serial) {
+            o->stale_serial = 0;
+            o->rolled_back = false;
+        }
     }
     bucket_unlock(b);
 }

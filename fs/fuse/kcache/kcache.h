@@ -136,7 +136,8 @@ enum attr_reply {
  * old mtime and its pages. Send *a as it is now, without a timeout. */
 NODISCARD bool mtime_mask_apply(struct kcache *k, enum attr_reply kind, uint32_t thread,
                                 struct volume_attr *a);
-/* Before every other reply with attributes. node: the inode's ID in that reply. */
+/* Before every other reply with attributes. node: the inode's ID in that reply. For a truncation, this and the next
+ * may wait as inval_process_await_raises does. */
 void mtime_mask_record(struct kcache *k, uint64_t node, enum attr_reply kind,
                        const struct volume_attr *a);
 /* Before the reply to the open of an existing file. */
@@ -172,7 +173,7 @@ int notify_inval_attr(int device, uint64_t id);
 /* Also the pages with the n bytes from `from` on; n 0: with all from there. Waits for those that are being read or
  * written, so see inval_process_drop_pages. */
 int notify_inval_pages(int device, uint64_t id, uint64_t from, uint64_t n);
-/* Raises the size that the kernel knows. Waits for the last page. */
+/* Raises the size that the kernel knows, and then waits for the last page. */
 void notify_grow(int device, uint64_t id, uint64_t size);
 
 /* --- node_ids.c --------------------------------------------------------------------------------- */
@@ -244,11 +245,19 @@ struct page_drop {
     uint64_t n;          /* so do those after this many bytes from there; 0: none */
     uint64_t size;       /* the size that the kernel knows is raised to this */
     uint64_t timeout_ns; /* 0: none */
+    /* Called just before the size is raised. False: the kernel may have been told of a truncation since size_ns, when
+     * the size was asked for. It runs on another thread, and may only take a lock. NULL: the caller rules that out. */
+    bool (*is_size_current)(const struct page_drop *drop);
+    void *owner;
+    uint64_t size_ns;
 };
 /* Drops the kernel's pages of a file. Waits for READs of the file. False: it may not have happened, because
  * there is no helper, raftfs is exiting, or the timeout has passed. With a timeout it fails at once while an
  * earlier drop of the file is overdue. */
 bool inval_process_drop_pages(struct fuse_session *session, struct page_drop drop);
+/* Before the reply to a truncation, and after is_size_current has turned false: waits for the drops that are past that
+ * call with a larger size, or lseek(2) would return theirs. A second at most; hold no lock. */
+void inval_process_await_raises(uint64_t ino, uint64_t size);
 /* No worker reads requests any more: from now on the helper fails them. */
 void inval_process_take_over(void);
 

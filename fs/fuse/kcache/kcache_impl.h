@@ -5,7 +5,7 @@
  * Lock order: vnode.lock or kcache.names_lock, then bucket.lock, then revalidator.lock, eof_page.lock or the lock of
  * the mount's cache. Change events arrive under vnode.lock, so nothing here calls the volume under
  * bucket.lock, except to check a block lease or a reference count. kcache.device_lock comes after bucket.lock.
- * No lock is held while a thread sleeps or asks the cluster.
+ * The lock of inval_process.c comes before bucket.lock. No lock is held while a thread sleeps or asks the cluster.
  */
 #pragma once
 
@@ -93,6 +93,8 @@ struct open_pages {
     bool rolled_back;      /* one of those events may have changed the size, too */
     bool shrunk;           /* by another mount, since the last GETATTR of a read */
     bool ever_shrunk;
+    uint64_t
+        size_set_ns; /* the first open, or the last reply that may have lowered the kernel's size */
     uint64_t read_blocks; /* since the last write: a bit for each block number modulo 64 */
     uint32_t reader;      /* the thread that read them; 0: several, or unknown */
 
@@ -186,6 +188,11 @@ int attr_cache_notify(struct kcache *k, fs_ino ino);
 /* With the bucket locked: the next reply with these attributes may have a timeout. The kernel must have their mode,
  * owners and size already, and no older ACL. */
 void attr_cache_skip_repeats(struct inode_entry *e, const struct valid_attr *valid);
+
+/* --- invalidate.c --- */
+
+/* Before a reply that sets the kernel's size whatever it was, so that no drop raises it to an older one afterwards. */
+void invalidate_before_truncation(struct kcache *k, fs_ino ino, uint64_t size);
 
 /* --- mtime_mask.c --- */
 

@@ -47,6 +47,7 @@ void page_cache_open(struct kcache *k, fs_ino ino, bool readable, struct page_ha
     if (!e->open) {
         e->open = g_new0(struct open_pages, 1);
         e->open->eof = eof_page_create(ino);
+        e->open->size_set_ns = clock_mono_ns();
         mtime_mask_init(e);
     }
     struct open_pages *o = e->open;

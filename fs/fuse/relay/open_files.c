@@ -33,9 +33,7 @@ struct open_file {
     bool has_pages; /* a request has filled one */
     bool mappable;  /* for writing: it has been open with O_RDWR */
     struct whole_lock whole;
-    uint64_t truncated_ns; /* when this mount's last truncation ended; UINT64_MAX: it has not */
-    unsigned raising;      /* drops under way that raise the size, to at most: */
-    uint64_t raising_to;
+    uint64_t truncated_ns; /* when this mount's last truncation ended */
 };
 
 struct relay_files {
@@ -51,7 +49,6 @@ struct relay_files {
 
     pthread_mutex_t lock; /* guards what follows */
     GHashTable *open;     /* a set of struct open_file */
-    pthread_cond_t raised;
     unsigned n_readable;
     bool sleeping;
 };
@@ -135,28 +132,22 @@ static void record_size(struct relay_files *f, uint64_t ino, uint64_t size, bool
     pthread_mutex_unlock(&f->lock);
 }
 
-/* drop.size was asked for at asked_ns. It must not follow a later truncation by this mount, or lseek(2) would return it.
- * A truncation waits only for a drop with a timeout, because the drop of a dirty page waits for the truncation. */
-static bool drop_and_raise(struct relay_files *f, struct page_drop drop, uint64_t asked_ns)
+static bool is_size_current(const struct page_drop *drop)
 {
+    struct relay_files *f = drop->owner;
+
     pthread_mutex_lock(&f->lock);
-    struct open_file *file = g_hash_table_lookup(f->open, &drop.ino);
-    if (!file || file->truncated_ns >= asked_ns)
-        drop.size = 0;
-    const bool is_awaited = drop.size && drop.timeout_ns;
-    if (is_awaited) {
-        file->raising++;
-        file->raising_to = MAX(file->raising_to, drop.size);
-    }
+    const struct open_file *file = g_hash_table_lookup(f->open, &drop->ino);
+    const bool is_current = file && file->truncated_ns < drop->size_ns;
     pthread_mutex_unlock(&f->lock);
-    const bool dropped = inval_process_drop_pages(f->session, drop);
-    pthread_mutex_lock(&f->lock);
-    file = g_hash_table_lookup(f->open, &drop.ino);
-    if (is_awaited && file && file->raising && --file->raising == 0)
-        file->raising_to = 0;
-    pthread_cond_broadcast(&f->raised);
-    pthread_mutex_unlock(&f->lock);
-    return dropped;
+    return is_current;
+}
+
+static bool drop_and_raise(struct relay_files *f, struct page_drop drop)
+{
+    drop.is_size_current = is_size_current;
+    drop.owner = f;
+    return inval_process_drop_pages(f->session, drop);
 }
 
 static bool truncates(const struct fuse_in_header *h)
@@ -168,22 +159,17 @@ static bool truncates(const struct fuse_in_header *h)
            (h->opcode == FUSE_OPEN && (opening->flags & O_TRUNC));
 }
 
-/* Waits for the drops that would undo it. */
-static void note_truncation(struct relay_files *f, const struct fuse_in_header *h,
-                            uint64_t ended_ns)
+/* Its answer overrides any size that was raised before. */
+static void end_truncation(struct relay_files *f, const struct fuse_in_header *h)
 {
     const struct fuse_setattr_in *setattr = (const void *)(h + 1);
-    const uint64_t size = h->opcode == FUSE_SETATTR ? setattr->size : 0;
-    struct open_file *file;
 
     pthread_mutex_lock(&f->lock);
-    while ((file = g_hash_table_lookup(f->open, &h->nodeid))) {
-        file->truncated_ns = ended_ns;
-        if (file->raising_to <= size)
-            break;
-        pthread_cond_wait(&f->raised, &f->lock);
-    }
+    struct open_file *file = g_hash_table_lookup(f->open, &h->nodeid);
+    if (file)
+        file->truncated_ns = clock_mono_ns();
     pthread_mutex_unlock(&f->lock);
+    inval_process_await_raises(h->nodeid, h->opcode == FUSE_SETATTR ? setattr->size : 0);
 }
 
 /* Growth that this mount's writes do not explain is another mount's. The drop makes the kernel discard the
@@ -193,13 +179,13 @@ static void before_size_is_shown(struct relay_files *f, struct inode_size shown,
     uint64_t known = 0;
     struct eof_page *eof CLEANUP(eof_page_unref) = ref_eof_page(f, shown.ino, &known);
     const struct page_drop drop = {
-        .ino = shown.ino, .size = shown.size, .timeout_ns = EOF_PAGE_WAIT_NS};
+        .ino = shown.ino, .size = shown.size, .size_ns = asked_ns, .timeout_ns = EOF_PAGE_WAIT_NS};
 
     if (!eof)
         return;
     if (shown.size > known && eof_page_is_below(eof, shown.size)) {
         eof_page_drop_begin(eof);
-        eof_page_drop_end(eof, drop_and_raise(f, drop, asked_ns));
+        eof_page_drop_end(eof, drop_and_raise(f, drop));
     } else {
         eof_page_await_writes(eof, shown.size);
     }
@@ -226,8 +212,6 @@ int relay_files_io_begin(struct relay_files *f, struct relay_io *io, struct fuse
 
     const int r = page_order_begin(f->page_order, &io->turn, h, cancel);
     io->began_ns = clock_mono_ns();
-    if (truncates(h))
-        note_truncation(f, h, UINT64_MAX);
     if (h->opcode == FUSE_WRITE)
         record_size(f, h->nodeid, write->offset + write->size, false);
     io->writes = h->opcode == FUSE_WRITE && (write->write_flags & FUSE_WRITE_LOCKOWNER);
@@ -265,7 +249,7 @@ void relay_files_io_end(struct relay_files *f, struct relay_io *io, const struct
     if (shown.ino)
         before_size_is_shown(f, shown, io->began_ns);
     else if (truncates(h))
-        note_truncation(f, h, clock_mono_ns());
+        end_truncation(f, h);
     else if (io->eof && io->writes)
         (void)eof_page_write_end(io->eof, &io->range, done, f->session);
     else if (io->eof)
@@ -305,14 +289,11 @@ bool relay_files_is_behind_end(struct relay_files *f, uint64_t ino, uint64_t off
 
 /* --- stale pages --- */
 
-/* A drop waits for the file's READs, so the first attempt may time out. */
 static bool drop_pages(struct relay_files *f, uint64_t ino, uint64_t size, uint64_t asked_ns)
 {
-    const struct page_drop brief = {.ino = ino, .size = size, .timeout_ns = EOF_PAGE_WAIT_NS},
-                           patient = {.ino = ino, .size = size};
-
     slot_park(true);
-    const bool dropped = drop_and_raise(f, brief, asked_ns) || drop_and_raise(f, patient, asked_ns);
+    const bool dropped =
+        drop_and_raise(f, (struct page_drop){.ino = ino, .size = size, .size_ns = asked_ns});
     slot_park(false);
     return dropped;
 }
@@ -327,7 +308,8 @@ static bool may_be_older(struct relay_files *f, uint64_t ino, uint64_t stamp)
     return may;
 }
 
-/* The stamp counts only afterwards, or a lock could be granted during another thread's drop. */
+/* The stamp counts only afterwards, or a lock could be granted during another thread's drop. It does not count
+ * if a truncation has kept the size from being raised, because another mount may have appended after that. */
 static void drop_if_older(struct relay_files *f, uint64_t ino, struct guest_stamp now,
                           uint64_t asked_ns)
 {
@@ -338,7 +320,7 @@ static void drop_if_older(struct relay_files *f, uint64_t ino, struct guest_stam
     const bool dropped = drop_pages(f, ino, now.size, asked_ns);
     pthread_mutex_lock(&f->lock);
     struct open_file *file = g_hash_table_lookup(f->open, &ino);
-    if (file && dropped) {
+    if (file && dropped && file->truncated_ns < asked_ns) {
         file->stamped = true;
         file->stamp = stamp;
     }
@@ -471,7 +453,6 @@ static void files_free(struct relay_files *f)
 {
     g_hash_table_unref(f->open);
     page_order_destroy(f->page_order);
-    pthread_cond_destroy(&f->raised);
     pthread_mutex_destroy(&f->lock);
     client_cancel_finish(&f->cancel);
     g_free(f);
@@ -491,7 +472,6 @@ int relay_files_create(struct relay_nodes *nodes, struct fuse_session *session, 
     f->page_order = page_order_create();
     restore(f);
     pthread_mutex_init(&f->lock, NULL);
-    pthread_cond_init(&f->raised, NULL);
     if (client_cancel_init(&f->cancel) < 0 ||
         periodic_start(&f->thread, refresh_all, f, PERIOD_MS) < 0) {
         files_free(f);

@@ -11,13 +11,17 @@ int notify_inval_attr(int device UNUSED, uint64_t id UNUSED)
     return 0;
 }
 
+void inval_process_await_raises(uint64_t ino UNUSED, uint64_t size UNUSED)
+{
+}
+
 bool inval_process_drop_pages(struct fuse_session *session UNUSED, struct page_drop drop)
 {
     if (kernel.refuses)
         return false;
     if (kernel.on_drop)
         TAKE(kernel.on_drop)();
-    kernel.size = drop.size;
+    kernel.size = !drop.is_size_current || drop.is_size_current(&drop) ? drop.size : 0;
     kernel.from = drop.from;
     kernel.drops++;
     return true;

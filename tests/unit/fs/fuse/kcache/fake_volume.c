@@ -82,6 +82,10 @@ int notify_inval_attr(int device UNUSED, uint64_t id UNUSED)
     return -ENOENT;
 }
 
+void inval_process_await_raises(uint64_t ino UNUSED, uint64_t size UNUSED)
+{
+}
+
 bool inval_process_drop_pages(struct fuse_session *session UNUSED, struct page_drop drop UNUSED)
 {
     return true;

@@ -254,6 +254,10 @@ void fuse_session_exit(struct fuse_session *s UNUSED)
     __atomic_store_n(&exited, 1, __ATOMIC_RELAXED);
 }
 
+void inval_process_await_raises(uint64_t ino UNUSED, uint64_t size UNUSED)
+{
+}
+
 bool inval_process_drop_pages(struct fuse_session *session UNUSED, struct page_drop drop UNUSED)
 {
     return true;
