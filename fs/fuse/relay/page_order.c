@@ -8,7 +8,9 @@
 #include "fs/fuse/relay/kernel.h"
 #include "fs/schema/schema.h"
 
-#define CANCEL_POLL_MS 50
+#define CANCEL_POLL_MS  50
+#define PAST_WRITES_MAX 1024
+#define PAST_BYTES_MAX  MIB(16)
 
 struct span {
     uint64_t off, end; /* empty if end is 0 */
@@ -27,8 +29,10 @@ struct file_reads {
 struct page_order {
     pthread_mutex_t lock; /* guards what follows, and all turns */
     pthread_cond_t executed;
-    GQueue turns;      /* struct page_turn, oldest first */
     GHashTable *files; /* a set of struct file_reads */
+    GQueue turns;      /* struct page_turn, oldest first */
+    GQueue past;       /* the same for direct WRITEs that have ended: copies, followed by their data */
+    uint64_t past_bytes;
 };
 
 struct page_order *page_order_create(void)
@@ -41,9 +45,18 @@ struct page_order *page_order_create(void)
     return o;
 }
 
+static void remove_past_write(struct page_order *o, struct page_turn *write)
+{
+    g_queue_unlink(&o->past, &write->link);
+    o->past_bytes -= write->written;
+    g_free(write);
+}
+
 void page_order_destroy(struct page_order *o)
 {
     ASSERT(!o->turns.length);
+    while (o->past.head)
+        remove_past_write(o, o->past.head->data);
     g_hash_table_unref(o->files);
     pthread_cond_destroy(&o->executed);
     pthread_mutex_destroy(&o->lock);
@@ -81,13 +94,38 @@ static bool may_have_stale_pages(struct page_order *o, const struct page_turn *w
     return f->since_run.off < write->end && write->off < f->since_run.end;
 }
 
+static void add_past_write(struct page_order *o, const struct page_turn *write)
+{
+    struct page_turn *copy = g_malloc(sizeof(*copy) + write->written);
+
+    *copy = *write;
+    copy->link = (GList){.data = copy};
+    copy->data = memcpy(copy + 1, write->data, write->written);
+    g_queue_push_tail_link(&o->past, &copy->link);
+    o->past_bytes += copy->written;
+    while (o->past.length > PAST_WRITES_MAX || o->past_bytes > PAST_BYTES_MAX)
+        remove_past_write(o, o->past.head->data);
+}
+
 static void record_write(struct page_order *o, const struct page_turn *write)
 {
     struct file_reads *f = g_hash_table_lookup(o->files, &write->ino);
 
-    if (f) {
-        f->since_write = (struct span){0};
-        f->run_end = write->end;
+    if (!f)
+        return;
+    f->since_write = (struct span){0};
+    f->run_end = write->end;
+    if (write->written > 0)
+        add_past_write(o, write);
+}
+
+static void remove_past_writes_of(struct page_order *o, uint64_t ino)
+{
+    for (const GList *l = o->past.head, *next; l; l = next) {
+        struct page_turn *write = l->data;
+        next = l->next;
+        if (write->ino == ino)
+            remove_past_write(o, write);
     }
 }
 
@@ -101,7 +139,8 @@ void page_order_assume(struct page_order *o, uint64_t ino)
 void page_order_forget(struct page_order *o, uint64_t ino)
 {
     pthread_mutex_lock(&o->lock);
-    g_hash_table_remove(o->files, &ino);
+    if (g_hash_table_remove(o->files, &ino))
+        remove_past_writes_of(o, ino);
     pthread_mutex_unlock(&o->lock);
 }
 
@@ -168,17 +207,36 @@ static enum turn_kind kind_of(const struct fuse_in_header *h)
                                                                                : TURN_NONE;
 }
 
+/* Before Linux 6.6, a write(2) without O_DIRECT goes through the page cache. */
+static bool fills_pages_without_read(const struct fuse_in_header *h)
+{
+    const struct fuse_write_in *in = (const void *)(h + 1);
+
+    return h->opcode == FUSE_WRITE &&
+           !(in->write_flags & (FUSE_WRITE_CACHE | FUSE_WRITE_LOCKOWNER));
+}
+
+static void meet_earlier_writes(const GQueue *earlier, const struct page_turn *pages)
+{
+    for (const GList *l = earlier->head; l; l = l->next) {
+        if (!conflict(l->data, pages))
+            continue;
+        if (pages->kind == TURN_PAGE_READ)
+            mark_fresh(l->data, pages);
+        else
+            patch_stale_pages(l->data, pages);
+    }
+}
+
 static void enter(struct page_order *o, struct page_turn *t)
 {
     if (t->kind == TURN_PAGE_READ)
         record_read(o, t->ino, t->off, t->end);
-    else if (t->kind == TURN_DIRECT_WRITE)
+    if (t->kind == TURN_DIRECT_WRITE) {
         t->may_have_stale_pages = may_have_stale_pages(o, t);
-    for (const GList *l = o->turns.head; l; l = l->next) {
-        if (t->kind == TURN_PAGE_READ && conflict(l->data, t))
-            mark_fresh(l->data, t);
-        else if (t->kind == TURN_PAGE_WRITE && conflict(l->data, t))
-            patch_stale_pages(l->data, t);
+    } else {
+        meet_earlier_writes(&o->past, t);
+        meet_earlier_writes(&o->turns, t);
     }
     g_queue_push_tail_link(&o->turns, &t->link);
 }
@@ -190,6 +248,11 @@ int page_order_begin(struct page_order *o, struct page_turn *t, struct fuse_in_h
     int r = 0;
 
     *t = (struct page_turn){.link.data = t, .kind = kind_of(h), .ino = h->nodeid};
+    if (fills_pages_without_read(h)) {
+        pthread_mutex_lock(&o->lock);
+        remove_past_writes_of(o, t->ino);
+        pthread_mutex_unlock(&o->lock);
+    }
     if (t->kind == TURN_NONE)
         return 0;
     ASSERT(t->kind != TURN_DIRECT_WRITE || in->size <= GUEST_IO_MAX);

@@ -8,7 +8,8 @@
  * - A direct WRITE and an overlapping READ or WRITE of pages are executed one after the other, as they arrived. So a
  *   page is stale exactly if its READ arrived before the direct WRITE.
  * - The caller drops the stale pages before it answers the direct WRITE.
- * - Until then, the WRITE of a stale page gets the new bytes.
+ * - The WRITE of a stale page gets the new bytes. Before Linux 6.16 it may arrive after that answer, because a drop does
+ *   not wait for a page that is on its way already. So the latest direct WRITEs of files with pages are kept.
  *
  * Appends are left out: the node chooses their offset, and the kernel stores nothing past the size that it knows.
  * Any thread. Requests name inodes, not node IDs.

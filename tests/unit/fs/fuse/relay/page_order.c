@@ -210,6 +210,58 @@ TEST_WITH(a_page_that_was_read_again_is_not_patched, set_up, tear_down)
     end(&write);
 }
 
+/* --- pages that are stored after the reply --- */
+
+static void write_beside_a_page(void)
+{
+    (void)serve(page_read(0, PAGE));
+    (void)serve(direct_write(10, 8));
+}
+
+static void assert_next_store_is_patched(uint64_t from, uint64_t to)
+{
+    struct request page = page_write(0, PAGE);
+
+    assert_true(begin(&page));
+    assert_patched(&page, from, to);
+    end(&page);
+}
+
+TEST_WITH(a_page_that_comes_late_gets_the_bytes_of_the_write, set_up, tear_down)
+{
+    write_beside_a_page();
+    assert_next_store_is_patched(10, 18);
+}
+
+TEST_WITH(a_page_that_was_read_after_the_reply_is_not_patched, set_up, tear_down)
+{
+    write_beside_a_page();
+    (void)serve(page_read(0, PAGE));
+    assert_next_store_is_patched(0, 0);
+}
+
+TEST_WITH(a_page_that_a_buffered_write_has_filled_is_not_patched, set_up, tear_down)
+{
+    write_beside_a_page();
+    (void)serve(write_of(0, PAGE, 0, 'p'));
+    assert_next_store_is_patched(0, 0);
+}
+
+TEST_WITH(the_writes_of_a_closed_file_are_not_kept, set_up, tear_down)
+{
+    write_beside_a_page();
+    page_order_forget(order, INO);
+    assert_next_store_is_patched(0, 0);
+}
+
+TEST_WITH(only_the_latest_writes_are_kept, set_up, tear_down)
+{
+    write_beside_a_page();
+    for (unsigned i = 0; i < 10000; i++)
+        (void)serve(direct_write(PAGE, 1));
+    assert_next_store_is_patched(0, 0);
+}
+
 /* --- drops --- */
 
 TEST_WITH(a_write_drops_a_page_that_was_read, set_up, tear_down)
