@@ -48,3 +48,27 @@ END
 
 race small 8 600 || fail "a write and a store into its page are both kept"
 race large 1100000 20 || fail "so are a write of several requests and a store into its last page"
+
+# Newer kernels drop the pages once more after the call, and the mount's polls do so in time. Only a look during the call
+# shows the drop that older kernels depend on.
+python3 - <<'END' || fail "a mapping has each part of a write before the next part is stored"
+import mmap, os, sys
+
+MIB = 1 << 20
+fd = os.open("guest/parts", os.O_RDWR | os.O_CREAT)
+os.ftruncate(fd, 5 * MIB)
+mapping = mmap.mmap(fd, 0)
+mapping.madvise(mmap.MADV_RANDOM)
+
+for byte in b"abcde":
+    if not os.fork():
+        os.pwrite(fd, bytes([byte]) * len(mapping), 0)
+        os._exit(0)
+    is_behind = False
+    while not (writer := os.waitpid(-1, os.WNOHANG))[0]:
+        has_later_part = os.pread(fd, 1, 3 * MIB)[0] == byte
+        is_behind |= mapping[3 * MIB // 2] != byte and has_later_part
+    assert writer[1] == 0
+    if is_behind:
+        sys.exit("the mapping is behind")
+END
