@@ -31,7 +31,7 @@ struct page_order {
     pthread_cond_t executed;
     GHashTable *files; /* a set of struct file_reads */
     GQueue turns;      /* struct page_turn, oldest first */
-    GQueue past;       /* the same for direct WRITEs that have ended: copies, followed by their data */
+    GQueue past; /* the same for direct WRITEs that have ended: copies, followed by their data */
     uint64_t past_bytes;
 };
 
