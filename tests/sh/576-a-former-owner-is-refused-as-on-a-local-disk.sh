@@ -13,8 +13,9 @@ cluster_start 1
 await_level cluster
 cluster_mount "$T/other" && cluster_mount "$T/plain" -o allow_other &&
     cluster_mount "$T/writeback" -o allow_other,writeback || fail "mount"
-mkdir disk other/home
+mkdir disk other/home other/lab
 ctl cert add desk --subtree /home --uids 4001-4003 >/dev/null && guest_mount desk || fail "mount a workstation"
+ctl cert add guest --subtree /lab >/dev/null && guest_mount guest -o allow_other || fail "mount a guest"
 
 cat >steps.py <<'PY'
 import ctypes, itertools, os, struct, sys
@@ -57,6 +58,7 @@ ACL = struct.pack("<I" + "HHi" * 4, 2, 1, 7, -1, 4, 7, -1, 16, 5, -1, 32, 7, -1)
 def chmod(fd): os.fchmod(fd, 0o777)
 def clear_setgid(fd): os.fchmod(fd, 0o775)
 def set_acl(fd): os.setxattr(fd, "system.posix_acl_access", ACL)
+def remove_acl(fd): os.removexattr(fd, "system.posix_acl_access")
 def chgrp(fd): os.fchown(fd, -1, os.getgid())
 def take_back(fd): os.fchown(fd, os.getuid(), -1)
 def set_times(fd): os.utime(fd, (1, 1))
@@ -72,10 +74,12 @@ def directory(name):
 def top(_):
     return ".", os.O_RDONLY, 0o2775
 
-steps = chmod, clear_setgid, set_acl, chgrp, take_back, set_times, touch, truncate
+steps = chmod, clear_setgid, set_acl, remove_acl, chgrp, take_back, set_times, touch, truncate
 for caller, make, step in itertools.product(names, (file, directory, top), steps):
-    if (caller, step) == ("alone", set_times) or (make, step) == (file, clear_setgid):
-        continue  # the first is left to the kernel: see raftfs(7)
+    if (caller, step) == ("alone", set_times) or (step == touch and caller in os.getenv("NO_TOUCH", "").split()):
+        continue  # left to the kernel: see raftfs(7)
+    if (make, step) == (file, clear_setgid):
+        continue
     name, flags, mode = make(f"{os.path.basename(here)}-{caller}-{make.__name__}-{step.__name__}")
     path = f"{there}/{name}"
     os.chown(path, FORMER, TEAM)
@@ -114,3 +118,5 @@ compare desk other/home member
 for kind in plain writeback; do
     compare $kind other user member root fowner chown dac_override container alone
 done
+export NO_TOUCH="user chown alone" # they have no write permission
+compare guest other/lab user member root fowner chown dac_override container alone
