@@ -87,12 +87,28 @@ int op_stamps(struct op *r)
 
 /* --- setattr ------------------------------------------------------------------------------------ */
 
+/* The guest's kernel has made the check, but perhaps against a former owner. It alone knows the caller's groups, so what
+ * depends on them is left to it. */
+static int check_owner(struct op *r, unsigned which, const struct volume_attr *want)
+{
+    struct volume_attr now;
+
+    if (r->head.gid != GUEST_CHECK_OWNER)
+        return 0;
+    int rc = volume_getattr(r->volume, r->ino, &now);
+    if (rc || now.uid == r->who.uid || acl_check_setattr(&now, &r->who, which, want) != -EPERM)
+        return rc;
+    const struct guest_owner owner = {now.uid, now.gid};
+    op_answer(r, &owner, sizeof(owner));
+    return -GUEST_NOT_OWNER;
+}
+
 static int may_set(struct op *r, unsigned which, struct volume_attr *want, bool opened)
 {
     struct volume_attr now;
 
     if (!r->rights->one_user)
-        return 0;
+        return check_owner(r, which, want);
     int rc = volume_getattr(r->volume, r->ino, &now);
     return rc ? rc : permissions_setattr(r->volume, &now, &r->who, which, want, opened);
 }
@@ -173,7 +189,9 @@ static int may_xattr(struct op *r, bool change)
     struct volume_attr a;
 
     if (!r->rights->one_user)
-        return 0;
+        return change && acl_kind_of(r->name)
+                   ? check_owner(r, VOLUME_MODE, &(struct volume_attr){0})
+                   : 0;
     int rc = volume_getattr(r->volume, r->ino, &a);
     return rc ? rc : permissions_xattr(r->volume, &a, &r->who, r->name, change);
 }

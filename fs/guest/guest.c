@@ -271,7 +271,7 @@ static void finish_answer(struct op *r, size_t begin, int rc)
     struct enc *e = r->answer;
     struct fuse_out_header out = {.error = rc, .unique = r->head.unique};
 
-    if (rc < 0)
+    if (rc < 0 && rc != -GUEST_NOT_OWNER)
         e->n = begin + sizeof(out);
     out.len = (uint32_t)(e->n - begin);
     memcpy(e->p + begin, &out, sizeof(out));

@@ -59,6 +59,20 @@ static inline int guest_flags_decode(uint32_t flags)
 /* The uid of a LOOKUP from a workstation that is to succeed if it would for any of its users. */
 #define GUEST_ANY_USER UINT32_MAX
 
+/* --- former owners --- */
+
+/* The gid of a SETXATTR, a REMOVEXATTR or a SETATTR without a size, which need none: the node is to check that the
+ * caller owns the file, where that is required. A node of level 10 does not. */
+#define GUEST_CHECK_OWNER UINT32_MAX
+
+/* The error of such a request that was not executed, because the caller needs a capability. Unlike other errors it has a
+ * body, a guest_owner. No operation fails with this number. */
+#define GUEST_NOT_OWNER EOWNERDEAD
+
+struct guest_owner {
+    uint32_t uid, gid;
+};
+
 /* --- generations --- */
 
 /* A mount moves to its next generation, modulo 2^16, when it abandons a request that has an effect

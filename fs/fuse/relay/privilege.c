@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include "fs/acl/acl.h"
 #include "fs/fuse/base/caller_privilege.h"
+#include "fs/guest/protocol.h"
 #include "fs/saved/resume.h"
 
 #define QUOTA_PREFIX "raftfs.quota."
@@ -69,4 +70,42 @@ void relay_flag_truncation(struct fuse_in_header *h)
         create->open_flags |= FUSE_OPEN_KILL_SUIDGID;
     if (h->opcode == FUSE_SETATTR && (setattr->valid & FATTR_SIZE) && lacks_fsetid(h))
         setattr->valid |= FATTR_KILL_SUIDGID;
+}
+
+/* The FATTR_* that it sets. An ACL counts as the mode; the node ignores the mark for other extended attributes. */
+static uint32_t fields_set_by(const struct fuse_in_header *h)
+{
+    if (h->opcode == FUSE_SETATTR)
+        return ((const struct fuse_setattr_in *)(const void *)(h + 1))->valid;
+    return h->opcode == FUSE_SETXATTR || h->opcode == FUSE_REMOVEXATTR ? FATTR_MODE : 0;
+}
+
+void relay_ask_for_owner_check(struct fuse_in_header *h)
+{
+    const uint32_t fields = fields_set_by(h);
+
+    if (h->uid != 0 && fields && !(fields & FATTR_SIZE))
+        h->gid = GUEST_CHECK_OWNER;
+}
+
+bool relay_waive_owner_check(struct fuse_in_header *h, struct bytes refusal)
+{
+    const uint32_t fields = fields_set_by(h), times = FATTR_ATIME | FATTR_MTIME;
+    struct caller_privilege process;
+    const struct volume_caller who = {.uid = h->uid, .pid = h->pid, .source = &process.source};
+    struct guest_owner owner;
+
+    if (refusal.n != sizeof(struct fuse_out_header) + sizeof(owner))
+        return false;
+    memcpy(&owner, refusal.p + sizeof(struct fuse_out_header), sizeof(owner));
+    caller_privilege_init(&process, (pid_t)h->pid, h->uid);
+    const bool capable = (!(fields & (FATTR_UID | FATTR_GID)) ||
+                          capable_on_inode(&who, CAP_CHOWN, owner.uid, owner.gid)) &&
+                         (!(fields & (FATTR_MODE | times)) || owner_or_capable(&who, owner.uid));
+    /* The last: see may_be_copy_up in fs/fuse/permission.c. */
+    const bool waived = capable || !capabilities_are_known(&who) ||
+                        (fields == times && !caller_shares_namespace(&who));
+    if (waived)
+        h->gid = NOBODY;
+    return waived;
 }

@@ -8,6 +8,7 @@
 #pragma once
 
 #include <linux/fuse.h>
+#include "cluster/base/codec.h"
 #include "cluster/base/defs.h"
 
 /* May change h->uid. 0, or the errno with which the request is refused. A SETXATTR has the short form. Reads /proc. */
@@ -17,3 +18,11 @@ NODISCARD int relay_apply_privilege(struct fuse_in_header *h);
 void relay_flag_truncation(struct fuse_in_header *h);
 /* Whether it sets the attribute by which the mount's administrator accepts losses. No node gets that. */
 bool relay_is_command(const struct fuse_in_header *h);
+
+/* The kernel may take a former owner for the present one. So this has the node refuse what only the owner may do
+ * (GUEST_CHECK_OWNER), unless the caller is root. May change h->gid. Not without FUSE_HANDLE_KILLPRIV_V2: such a kernel
+ * sets the mode on behalf of any writer. */
+void relay_ask_for_owner_check(struct fuse_in_header *h);
+/* After the answer GUEST_NOT_OWNER. True: the caller has the capability, or may have it, and the request is ready to be
+ * sent again. Reads /proc. */
+bool relay_waive_owner_check(struct fuse_in_header *h, struct bytes refusal);

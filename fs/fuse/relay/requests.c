@@ -110,6 +110,11 @@ static void defer_refusal(struct relay_request *q, struct buf **reply, struct by
     buf_unref(other);
 }
 
+static bool is_refused(const struct fuse_in_header *h, struct bytes answer, int error)
+{
+    return kernel_answer_fits(h, answer) && kernel_error_of(answer) == error;
+}
+
 /* Asks the node and answers the kernel. */
 static void pass_on(struct relay_request *q)
 {
@@ -139,8 +144,14 @@ static void pass_on(struct relay_request *q)
     if (err == 0)
         err = relay_barrier_ask(q, &reply, &answer);
     if (err == 0 && q->h->opcode == FUSE_LOOKUP && (r->features & FUSE_POSIX_ACL) &&
-        kernel_answer_fits(q->h, answer) && kernel_error_of(answer) == EACCES)
+        is_refused(q->h, answer, EACCES))
         defer_refusal(q, &reply, &answer);
+    if (err == 0 && is_refused(q->h, answer, GUEST_NOT_OWNER) &&
+        relay_waive_owner_check(q->h, answer)) {
+        buf_unref(TAKE(reply));
+        answer = BYTES_NONE;
+        err = relay_barrier_ask(q, &reply, &answer);
+    }
     relay_files_io_end(r->files, &io, q->h, err < 0 ? BYTES_NONE : answer);
 
     if (r->debug)
@@ -151,6 +162,8 @@ static void pass_on(struct relay_request *q)
         read_order_yield(TAKE(order), q->worker->began_ns);
     if (err < 0)
         kernel_refuse(r->device, q->h->unique, errno_of(err));
+    else if (is_refused(q->h, answer, GUEST_NOT_OWNER))
+        kernel_refuse(r->device, q->h->unique, EPERM);
     else if (!pass_answer(r, q->h, &was, answer))
         kernel_refuse(r->device, q->h->unique, EIO);
     if (order)
@@ -241,7 +254,9 @@ static void serve(struct relay_request *q)
         kernel_refuse(q->relay->device, q->h->unique, error ? error : run_command(q));
         return;
     }
-    if (!(q->relay->features & FUSE_HANDLE_KILLPRIV_V2))
+    if (q->relay->features & FUSE_HANDLE_KILLPRIV_V2)
+        relay_ask_for_owner_check(q->h);
+    else
         relay_flag_truncation(q->h);
     switch (q->h->opcode) {
     case FUSE_FORGET:

@@ -425,4 +425,43 @@ TEST(only_the_owner_changes_an_acl_and_not_that_of_a_setuid_program)
     end(&w);
 }
 
+/* For a certificate without a user. */
+static struct view begin_as(uint32_t uid, uint32_t gid)
+{
+    struct view w = begin();
+    w.k.rights.one_user = false;
+    w.k.uid = uid;
+    w.k.gid = gid;
+    return w;
+}
+
+TEST(a_node_that_is_asked_to_check_the_owner_names_it_in_its_refusal)
+{
+    struct view w = begin_as(ME, GUEST_CHECK_OWNER);
+    const uint64_t his = file(&w, "his", 0666, BOB);
+    const struct guest_owner bob = {BOB, BOB};
+    T_ERRNO(GUEST_NOT_OWNER, k_chmod(&w.k, his, 0600));
+    assert_true(bytes_eq(answer_of(&w.k), bytes_of(&bob, sizeof(bob))));
+    assert_int_equal(mode_of(&w, his), 0666);
+    end(&w);
+}
+
+TEST(what_the_callers_groups_may_allow_passes_the_check_of_the_owner)
+{
+    struct view w = begin_as(ME, GUEST_CHECK_OWNER);
+    const struct fuse_setattr_in chgrp = {.valid = FATTR_GID, .gid = BOB};
+    const struct fuse_setattr_in touch = {.valid = FATTR_ATIME | FATTR_ATIME_NOW | FATTR_MTIME |
+                                                   FATTR_MTIME_NOW};
+    T_OK(ASK(&w.k, FUSE_SETATTR, file(&w, "mine", 0600, ME), &chgrp, NULL));
+    T_OK(ASK(&w.k, FUSE_SETATTR, file(&w, "his", 0660, BOB), &touch, NULL));
+    end(&w);
+}
+
+TEST(a_node_checks_no_owner_unless_it_is_asked_to)
+{
+    struct view w = begin_as(ME, ME);
+    T_OK(k_chmod(&w.k, file(&w, "his", 0666, BOB), 0600));
+    end(&w);
+}
+
 T_MAIN()

@@ -69,7 +69,7 @@ int ask_raw(struct kernel *k, struct bytes request, struct bytes *ret)
     memcpy(&out, k->out.p, sizeof(out));
     assert_int_equal(out.len, k->out.n);
     assert_true(out.error <= 0 && out.error > -512);
-    assert_true(out.error == 0 || out.len == sizeof(out));
+    assert_true(out.error == 0 || out.error == -GUEST_NOT_OWNER || out.len == sizeof(out));
     if (ret)
         *ret = answer_of(k);
     return out.error;
