@@ -3,7 +3,7 @@
 # Tier: ci. Folders: fs
 # A guest's write(2) bypasses the page cache, and a mapped page is stored whole. Neither may undo the other.
 . "$(dirname "$0")/lib.sh"
-need_fuse
+. "$top/tests/lib/restart.sh"
 
 cluster_start 1
 cluster_mount "$T/kv" && mkdir kv/home || fail "mount"
@@ -12,7 +12,7 @@ ctl cert add guest --subtree /home >/dev/null && guest_mount guest || fail "moun
 # In each round one process writes a stretch of the file, while another stores into the page in which that stretch ends.
 race() { # NAME STRETCH ROUNDS
     python3 - "$@" <<'END'
-import mmap, multiprocessing, os, sys
+import mmap, multiprocessing, os, signal, sys
 
 name, stretch, rounds = sys.argv[1], int(sys.argv[2]), int(sys.argv[3])
 step = stretch + mmap.PAGESIZE - stretch % mmap.PAGESIZE
@@ -26,7 +26,11 @@ mapper = os.fork()
 for i in range(rounds):
     start.wait()
     if mapper:
-        os.pwrite(fd, b"w" * stretch, i * step)
+        try:
+            os.pwrite(fd, b"w" * stretch, i * step)
+        except OSError:
+            os.kill(mapper, signal.SIGKILL)
+            raise
         written.value = i + 1
     else:
         mapping[(i + 1) * step - 1] = ord("m")
@@ -72,3 +76,8 @@ for byte in b"abcde":
     if is_behind:
         sys.exit("the mapping is behind")
 END
+
+race restarted 8 600 &
+racer=$!
+for _ in $(seq 20); do upgrade "$T/guest"; done
+wait $racer || fail "a planned restart fails no such write"

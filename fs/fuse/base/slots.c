@@ -35,7 +35,7 @@ struct slot {
     enum request_kind kind;
     bool has_buffer, repeated, interrupted;
     bool overdue; /* a FLUSH that was answered early, and still has to release locks */
-    bool is_parked;
+    bool is_parked, defers_pause;
     uint64_t since_ns;
     uint8_t headroom[SLOT_HEADROOM];
     uint64_t copy[]; /* for the handlers, unless it is a WRITE */
@@ -54,10 +54,10 @@ struct slots {
     pthread_mutex_t lock; /* guards what follows */
     pthread_cond_t changed;
     GQueue queued, running;
-    GPtrArray *spare;      /* buffers */
-    _Atomic unsigned lent; /* buffers that a WRITE has kept */
-    GSList *overdue;       /* struct slot */
-    bool paused;
+    GPtrArray *spare;        /* buffers */
+    _Atomic unsigned lent;   /* buffers that a WRITE has kept */
+    GSList *overdue;         /* struct slot */
+    bool is_pausing, paused; /* the first is set earlier */
 };
 
 static _Thread_local struct slot *current;
@@ -336,6 +336,35 @@ void slot_park(bool on)
 
 /* --- before an upgrade --- */
 
+void slot_defer_pause(void)
+{
+    struct slots *s = current->owner;
+
+    pthread_mutex_lock(&s->lock);
+    while (s->is_pausing) {
+        current->record->started = 0;
+        pthread_mutex_unlock(&s->lock);
+        slot_park(true);
+        pthread_mutex_lock(&s->lock);
+        while (s->is_pausing)
+            pthread_cond_wait(&s->changed, &s->lock);
+        pthread_mutex_unlock(&s->lock);
+        slot_park(false);
+        pthread_mutex_lock(&s->lock);
+    }
+    current->record->started = 1;
+    current->defers_pause = true;
+    pthread_mutex_unlock(&s->lock);
+}
+
+static bool is_pause_deferred(const struct slots *s)
+{
+    for (const GList *l = s->running.head; l; l = l->next)
+        if (((const struct slot *)l->data)->defers_pause)
+            return true;
+    return false;
+}
+
 static bool must_finish(const struct fuse_in_header *h)
 {
     switch (h->opcode) {
@@ -358,7 +387,9 @@ static bool may_be_left(const struct slots *s, const struct slot *slot)
 {
     const struct fuse_in_header *h = header_of(slot->record);
 
-    if (clock_mono_ns() < slot->since_ns + BLOCKED_NS || is_forget(h))
+    if (!slot->record->started)
+        return true;
+    if (clock_mono_ns() < slot->since_ns + BLOCKED_NS || is_forget(h) || slot->defers_pause)
         return false;
     return !must_finish(h) || slot->is_parked || is_answered(s, h);
 }
@@ -376,6 +407,9 @@ bool slots_pause(struct slots *s, uint64_t until_ns)
     bool quiet;
 
     pthread_mutex_lock(&s->lock);
+    s->is_pausing = true;
+    while (is_pause_deferred(s) && clock_mono_ns() < until_ns)
+        cond_wait_until(&s->changed, &s->lock, clock_mono_ns() + POLL_NS);
     s->paused = true;
     while (!(quiet = is_quiet(s)) && clock_mono_ns() < until_ns)
         cond_wait_until(&s->changed, &s->lock, clock_mono_ns() + POLL_NS);
@@ -386,7 +420,7 @@ bool slots_pause(struct slots *s, uint64_t until_ns)
 void slots_resume(struct slots *s)
 {
     pthread_mutex_lock(&s->lock);
-    s->paused = false;
+    s->is_pausing = s->paused = false;
     pthread_cond_broadcast(&s->changed);
     pthread_mutex_unlock(&s->lock);
 }

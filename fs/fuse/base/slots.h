@@ -60,6 +60,9 @@ void slot_await_unlocks(void);
  * all workers, and a pause starts none of those requests. So a parked one does not count as a worker, and does not hold
  * up a pause; it goes on only after it. It does nothing on a thread without a request. */
 void slot_park(bool on);
+/* For a request that may park but must not be repeated, before the caller changes it. A pause begins only after it has
+ * ended. If one is due already, the request waits here, and counts as not started. */
+void slot_defer_pause(void);
 /* Before the first request. `fn` runs on the request's thread, and sees to it that another one reads. */
 void slots_on_park(struct slots *s, void (*fn)(void *ctx, bool on), void *ctx);
 

@@ -226,7 +226,6 @@ int relay_files_io_begin(struct relay_files *f, struct relay_io *io, struct fuse
     return r;
 }
 
-/* A restart may repeat the parked WRITE. The next process needs it, to patch the pages that are still stale. */
 static void drop_written_pages(struct relay_files *f, const struct fuse_in_header *h, int64_t done)
 {
     const struct fuse_write_in *write = (const void *)(h + 1);

@@ -291,6 +291,8 @@ void relay_serve(struct worker *w)
     struct fuse_in_header *h = w->h;
     struct relay_request q = {.relay = w->pool->ctx, .worker = w, .h = h};
 
+    if (h->opcode == FUSE_WRITE && !(request_classes(h->opcode, h + 1) & OPCODE_REPEATS))
+        slot_defer_pause(); /* it may have to drop pages */
     if (h->opcode == FUSE_SETXATTR && (q.relay->features & FUSE_SETXATTR_EXT))
         kernel_shorten_setxattr(h);
     if (h->opcode == FUSE_FLUSH)
