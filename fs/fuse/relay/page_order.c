@@ -11,6 +11,9 @@
 #define CANCEL_POLL_MS  50
 #define PAST_WRITES_MAX 1024
 #define PAST_BYTES_MAX  MIB(16)
+/* A smaller WRITE counts as the end of its call, or each small sequential write to a mapped file would cost a drop.
+ * Only a writev(2) of over 256 short pieces has smaller parts. Its stale pages are patched all the same. */
+#define PART_MIN KIB(128)
 
 struct span {
     uint64_t off, end; /* empty if end is 0 */
@@ -21,9 +24,8 @@ struct span {
 struct file_reads {
     uint64_t ino;
     struct span since_write; /* since the last direct WRITE */
-    struct span
-        since_run; /* since the one before a run of adjacent WRITEs, which may be one write(2) */
-    uint64_t run_end;
+    struct span since_run;   /* since the one before a run of WRITEs that may be one write(2) */
+    uint64_t run_end;        /* where such a run would go on; UINT64_MAX: nowhere */
 };
 
 struct page_order {
@@ -114,7 +116,7 @@ static void record_write(struct page_order *o, const struct page_turn *write)
     if (!f)
         return;
     f->since_write = (struct span){0};
-    f->run_end = write->end;
+    f->run_end = write->end - write->off >= PART_MIN ? write->end : UINT64_MAX;
     if (write->written > 0)
         add_past_write(o, write);
 }

@@ -8,13 +8,14 @@
 #include "cluster/client/client.h"
 #include "tests/lib/t.h"
 
-#define PAGE ((uint64_t)PAGE_ORDER_UNIT)
-#define INO  7
+#define PAGE  ((uint64_t)PAGE_ORDER_UNIT)
+#define LARGE (32 * PAGE)
+#define INO   7
 
 struct request {
     struct fuse_in_header h;
     struct fuse_write_in in;
-    uint8_t data[2 * PAGE];
+    uint8_t data[LARGE];
     struct page_turn turn;
 };
 
@@ -283,12 +284,23 @@ TEST_WITH(a_page_from_before_the_previous_write_is_left_to_the_kernel, set_up, t
     assert_false(serve(direct_write(PAGE, 1)));
 }
 
-TEST_WITH(adjacent_writes_count_as_one_call, set_up, tear_down)
+/* Whether the last of three adjacent writes drops a page that was read before the first. */
+static bool drops_after_writes_of(uint32_t n)
 {
-    (void)serve(page_read(2 * PAGE, PAGE));
-    (void)serve(direct_write(0, PAGE));
-    (void)serve(direct_write(PAGE, PAGE));
-    assert_true(serve(direct_write(2 * PAGE, 1)));
+    (void)serve(page_read(2 * (uint64_t)n, PAGE));
+    (void)serve(direct_write(0, n));
+    (void)serve(direct_write(n, n));
+    return serve(direct_write(2 * (uint64_t)n, 1));
+}
+
+TEST_WITH(large_adjacent_writes_count_as_one_call, set_up, tear_down)
+{
+    assert_true(drops_after_writes_of(LARGE));
+}
+
+TEST_WITH(small_adjacent_writes_do_not, set_up, tear_down)
+{
+    assert_false(drops_after_writes_of(PAGE));
 }
 
 TEST_WITH(after_a_restart_any_page_may_be_stale, set_up, tear_down)
