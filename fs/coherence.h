@@ -30,6 +30,7 @@ struct volume_data {
     uint64_t version; /* the newest data version that this mount has seen */
     uint64_t size;    /* with buffered writes */
     bool written;     /* by this mount, while the file has been in use */
+    bool changing;    /* a commit of this mount may be in flight */
     bool marked;      /* it has lost writes (fs/saved/marks.h) */
 };
 /* False: the file is not in use on this mount. */

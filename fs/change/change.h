@@ -67,7 +67,7 @@ struct change {
 
 typedef void change_fn(void *ctx, const struct change *change);
 
-#define CHANGE_SUBSCRIBERS_MAX 5
+#define CHANGE_SUBSCRIBERS_MAX 6
 
 /* Ready when zeroed. */
 struct change_bus {

@@ -30,6 +30,7 @@ bool volume_get_data(struct volume *v, fs_ino ino, struct volume_data *ret)
     *ret = (struct volume_data){.version = vn->last.data_version,
                                 .size = vnode_size(vn, vn->last.size),
                                 .written = vn->written_ns || vn->appended,
+                                .changing = vn->claimed,
                                 .marked = marks_has(volume_marks(v), ino)};
     pthread_mutex_unlock(&vn->lock);
     return true;

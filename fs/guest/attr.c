@@ -3,11 +3,14 @@
  * it. */
 #include <linux/limits.h>
 #include <unistd.h>
+#include "cluster/base/clock.h"
 #include "fs/acl/acl.h"
 #include "fs/fuse_attr.h"
 #include "fs/guest/impl.h"
 #include "fs/guest/permissions.h"
 #include "fs/quota/quota.h"
+
+#define COMMITS_WAIT_MS 500 /* with the time between two polls, less than a second */
 
 static void answer_attr(struct op *r, const struct volume_attr *a)
 {
@@ -56,15 +59,20 @@ int op_statx(struct op *r)
     return 0;
 }
 
-/* Written data that is still buffered on this node shows in the mtime only. */
-static struct guest_stamp stamp_of(struct op *r, uint64_t nodeid)
+static bool is_usable(struct op *r, uint64_t nodeid)
 {
-    struct volume_attr a;
     fs_ino ino;
 
     r->searched = 0;
-    if (!inode_is_open(r->guest, nodeid) || inode_find(r, nodeid, &ino) < 0 ||
-        volume_getattr(r->volume, ino, &a) < 0)
+    return inode_is_open(r->guest, nodeid) && inode_find(r, nodeid, &ino) == 0;
+}
+
+/* Written data that is still buffered on this node shows in the mtime only. */
+static struct guest_stamp stamp_of_all_changes(struct op *r, fs_ino ino)
+{
+    struct volume_attr a;
+
+    if (volume_getattr(r->volume, ino, &a) < 0)
         return (struct guest_stamp){0};
     const uint64_t state[] = {a.data_version, a.size, a.mtime_ns};
     return (struct guest_stamp){siphash24(&r->guest->owners, bytes_of(state, sizeof(state))) | 1,
@@ -73,13 +81,22 @@ static struct guest_stamp stamp_of(struct op *r, uint64_t nodeid)
 
 int op_stamps(struct op *r)
 {
+    const uint64_t until_ns = clock_deadline(COMMITS_WAIT_MS);
+    bool by_others = false;
     uint64_t nodeid;
 
     if (r->data.n % sizeof(nodeid) || r->data.n > GUEST_STAMPS_MAX * sizeof(nodeid))
         return -EINVAL;
     for (size_t at = 0; at < r->data.n; at += sizeof(nodeid)) {
         memcpy(&nodeid, r->data.p + at, sizeof(nodeid));
-        const struct guest_stamp stamp = stamp_of(r, nodeid);
+        struct guest_stamp stamp = {0};
+        if (nodeid == GUEST_BY_OTHERS)
+            by_others = true;
+        else if (by_others && is_usable(r, nodeid))
+            stamp.stamp =
+                stamps_get(r->guest->all->stamps, nodeid, r->guest->id, until_ns, &stamp.size);
+        else if (!by_others && is_usable(r, nodeid))
+            stamp = stamp_of_all_changes(r, nodeid);
         op_answer(r, &stamp, sizeof(stamp));
     }
     return 0;
@@ -138,6 +155,8 @@ int op_setattr(struct op *r)
     struct volume_attr a;
     rc = opened ? volume_file_setattr(h->file, &r->who, which, &want, &a)
                 : volume_setattr(r->volume, r->ino, &r->who, which, &want, &a);
+    if (which & VOLUME_SIZE)
+        stamps_note_change(r->guest->all->stamps, r->ino, r->guest->id);
     if (rc == 0)
         answer_attr(r, &a);
     return opened ? handle_keep_loss(r, h, rc) : rc;

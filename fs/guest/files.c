@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Open files. */
 #include <unistd.h>
+#include "fs/coherence.h"
 #include "fs/data/data.h"
 #include "fs/guest/impl.h"
 #include "fs/guest/permissions.h"
@@ -15,12 +16,14 @@ static bool uncached(int flags)
 /* Takes ownership of the file. */
 static int answer_opened(struct op *r, fs_ino ino, int flags, struct volume_file *file)
 {
-    struct fuse_open_out out = {.open_flags = uncached(flags) ? FOPEN_DIRECT_IO : 0};
+    struct guest_open_out out = {.open_flags = uncached(flags) ? FOPEN_DIRECT_IO : 0};
     int rc = handle_add(r, ino, flags, file, &out.fh);
 
-    if (rc == 0)
-        op_answer(r, &out, sizeof(out));
-    return rc;
+    if (rc)
+        return rc;
+    out.stamp = stamps_peek(r->guest->all->stamps, ino, r->guest->id);
+    op_answer(r, &out, sizeof(out));
+    return 0;
 }
 
 static int may_open(struct op *r, int flags)
@@ -44,7 +47,12 @@ static int open_file(struct op *r, int flags, bool drops_setid, struct volume_fi
     op_take_verdict(r, CAP_FSETID, !drops_setid);
     if (rc == 0 && (flags & O_TRUNC))
         rc = locks_lost(r->guest, r->ino) ? -EIO : privilege_drop(r);
-    return rc ? rc : volume_file_open(r->volume, r->ino, flags & VOLUME_OPEN_FLAGS, &r->who, ret);
+    if (rc)
+        return rc;
+    rc = volume_file_open(r->volume, r->ino, flags & VOLUME_OPEN_FLAGS, &r->who, ret);
+    if (flags & O_TRUNC)
+        stamps_note_change(r->guest->all->stamps, r->ino, r->guest->id);
+    return rc;
 }
 
 int op_open(struct op *r)
@@ -198,6 +206,21 @@ int op_read(struct op *r)
     return (int)MIN(n, 0);
 }
 
+/* Whether a write has changed more than the guest's kernel knows of. An append goes to the real end of the file, and the
+ * first write after a rollback empties the file again. */
+static bool surprises_kernel(const struct op *r, const struct guest_file_state *before, int64_t n)
+{
+    const struct fuse_write_in *in = &r->in.write;
+    struct volume_data now;
+
+    if (before->rolled_back)
+        return true;
+    if (n <= 0 || (in->write_flags & FUSE_WRITE_CACHE) ||
+        !(guest_flags_decode(in->flags) & O_APPEND))
+        return false;
+    return !volume_get_data(r->volume, r->ino, &now) || now.size != in->offset + (uint64_t)n;
+}
+
 int op_write(struct op *r)
 {
     const struct fuse_write_in *in = &r->in.write;
@@ -218,6 +241,8 @@ int op_write(struct op *r)
                     ? volume_buffer_page(h->file, r->data.p, r->data.n, in->offset)
                     : volume_write_piece(h->file, r->data.p, r->data.n, in->offset,
                                          mapped ? NULL : &r->who);
+    stamps_note_change(r->guest->all->stamps, r->ino,
+                       surprises_kernel(r, &before, n) ? STAMPS_UNKNOWN_AUTHOR : r->guest->id);
     if (n < 0)
         return handle_keep_loss(r, h, (int)n);
     r->before_write = before;
@@ -356,6 +381,7 @@ int op_fallocate(struct op *r)
     if (rc)
         return rc;
     rc = volume_fallocate(h->file, (int)in->mode, in->offset, in->length, &r->who);
+    stamps_note_change(r->guest->all->stamps, r->ino, r->guest->id);
     return handle_keep_loss(r, h, rc);
 }
 

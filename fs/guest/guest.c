@@ -33,6 +33,7 @@ int guests_create(struct volume *volume, struct guests **ret)
     rng_seed_os(&g->rng);
     g->leases = lease_table_create(volume);
     g->tags = content_tags_create(volume);
+    g->stamps = stamps_create(volume);
     volume_on_evict(volume, on_evict, g);
     *ret = g;
     return 0;
@@ -53,6 +54,7 @@ static struct guest *guest_create(struct guests *all, uint64_t key, uint64_t mou
     g->all = all;
     g->key = key;
     g->mount = mount;
+    g->id = rng_next(&all->rng) | 1;
     g->refs = 1;
     g->rights = *rights;
     g->rights.directory = g_strdup(rights->directory);
@@ -484,6 +486,7 @@ void guests_destroy(struct guests *all)
     all->closing = true;
     guests_tick(all, UINT64_MAX);
     ASSERT(all->mounts->len == 0 && all->running->len == 0 && all->handles == 0);
+    stamps_destroy(all->stamps);
     content_tags_destroy(all->tags);
     lease_table_destroy(all->leases);
     g_ptr_array_unref(all->mounts);

@@ -18,6 +18,8 @@ void handle_unref(struct handle *h)
     pthread_mutex_unlock(&g->all->lock);
     if (!last)
         return;
+    if (h->file)
+        stamps_close(g->all->stamps, h->ino);
     volume_file_close(h->file);
     g_free(h);
 }
@@ -111,6 +113,8 @@ int handle_add(struct op *r, fs_ino ino, int flags, struct volume_file *file, ui
     struct guest *g = r->guest;
     struct guests *all = g->all;
 
+    if (file)
+        stamps_open(all->stamps, ino);
     pthread_mutex_lock(&all->lock);
     const char *limit = exhausted_limit(r, *number != 0);
     int rc = limit ? -ENFILE : g_hash_table_contains(g->handles, number) ? -EEXIST : 0;
@@ -129,8 +133,10 @@ int handle_add(struct op *r, fs_ino ino, int flags, struct volume_file *file, ui
         *number = h->number;
     }
     pthread_mutex_unlock(&all->lock);
-    if (rc)
+    if (rc && file) {
+        stamps_close(all->stamps, ino);
         volume_file_close(file);
+    }
     return limit ? refuse_handle(r, limit) : rc;
 }
 

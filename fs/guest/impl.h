@@ -17,6 +17,7 @@
 #include "fs/guest/guest.h"
 #include "fs/guest/lease_table.h"
 #include "fs/guest/move.h"
+#include "fs/guest/stamps.h"
 #include "fs/handover.h"
 #include "fs/lock/lock.h"
 #include "fs/schema/schema.h"
@@ -30,6 +31,7 @@ struct guests {
     struct volume *volume;
     struct lease_table *leases;
     struct content_tags *tags;
+    struct stamps *stamps;
     struct guest_peers peers;
     pthread_mutex_t lock; /* guards the rest and each guest's tables; before volume.lock */
     GPtrArray *mounts;    /* struct guest */
@@ -49,6 +51,7 @@ struct guests {
 struct guest {
     struct guests *all;
     uint64_t key, mount;
+    uint64_t id;     /* for stamps.h; random and odd */
     unsigned refs;   /* one for the list of mounts, one for each request */
     bool ended;      /* no longer listed */
     bool has_stayed; /* it has asked for more than whether this node works */

@@ -150,7 +150,15 @@ struct guest_file_state {
     uint8_t padding[4];
 };
 
-/* Its reply ends with a fuse_open_out. */
+/* A fuse_open_out, whose last field the kernel does not use. */
+struct guest_open_out {
+    uint64_t fh;
+    uint32_t open_flags;
+    uint32_t stamp; /* as after GUEST_BY_OTHERS; 0 from a node of 0.7.0 */
+};
+_Static_assert(sizeof(struct guest_open_out) == sizeof(struct fuse_open_out), "guest_open_out");
+
+/* Its reply ends with a guest_open_out. */
 static inline bool guest_opens_file(uint32_t opcode)
 {
     return opcode == FUSE_OPEN || opcode == FUSE_CREATE || opcode == FUSE_TMPFILE;
@@ -274,6 +282,9 @@ struct guest_resumed {
 #define GUEST_PROGRESS_MAX 1024
 
 #define GUEST_STAMPS_MAX 1024
+/* Instead of a node id, with a zeroed reply: the stamps after it leave out the mount's own changes (stamps.h). A node of
+ * 0.7.0 ignores it. A mount of 0.7.0 does not send it, and needs those changes to repair its pages. */
+#define GUEST_BY_OTHERS 0
 struct guest_stamp {
     uint64_t stamp; /* changes with the contents; 0: the file cannot be used any more */
     uint64_t size;

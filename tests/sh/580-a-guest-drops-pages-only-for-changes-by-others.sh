@@ -31,7 +31,7 @@ def await_byte(mapping, byte):
     deadline = time.monotonic() + 60
     while mapping[0] != byte:
         assert time.monotonic() < deadline, "the mapping stays old"
-        time.sleep(0.01)
+        os.sched_yield()
 
 def await_poll():  # of three rounds, the second has begun and ended within this call
     _, mapping = create("canary")

@@ -138,14 +138,26 @@ uint64_t kernel_opened_by(const struct fuse_in_header *h, struct bytes answer)
     return entry.nodeid;
 }
 
-uint64_t kernel_handle_opened(const struct fuse_in_header *h, struct bytes answer)
+/* Zeroed if the answer opens no file. */
+static struct guest_open_out open_out_of(const struct fuse_in_header *h, struct bytes answer)
 {
     const size_t at = sizeof(struct fuse_out_header) +
                       (h->opcode == FUSE_OPEN ? 0 : sizeof(struct fuse_entry_out));
+    struct guest_open_out out = {0};
 
-    return kernel_opened_by(h, answer) && answer.n >= at + sizeof(struct fuse_open_out)
-               ? get_le64(answer.p + at)
-               : 0;
+    if (kernel_opened_by(h, answer) && answer.n >= at + sizeof(out))
+        memcpy(&out, answer.p + at, sizeof(out));
+    return out;
+}
+
+uint64_t kernel_handle_opened(const struct fuse_in_header *h, struct bytes answer)
+{
+    return open_out_of(h, answer).fh;
+}
+
+uint32_t kernel_stamp_opened(const struct fuse_in_header *h, struct bytes answer)
+{
+    return open_out_of(h, answer).stamp;
 }
 
 /* False: the answer is too short, as that with an error is. */
@@ -184,17 +196,19 @@ int64_t kernel_bytes_done(const struct fuse_in_header *h, struct bytes answer)
     return copy_body(answer, &written, sizeof(written)) ? (int64_t)written.size : -1;
 }
 
-bool kernel_answer(int device, const struct fuse_in_header *h, struct bytes answer, bool direct)
+bool kernel_answer(int device, const struct fuse_in_header *h, struct bytes answer,
+                   uint32_t open_flags)
 {
-    struct fuse_open_out opened; /* ends each answer that opens a file */
+    struct guest_open_out opened; /* ends each answer that opens a file */
     const bool opens = guest_opens_file(h->opcode);
 
-    if (!direct || !opens || answer.n < sizeof(struct fuse_out_header) + sizeof(opened))
+    if (!opens || answer.n < sizeof(struct fuse_out_header) + sizeof(opened))
         return write(device, answer.p, answer.n) >= 0;
     const struct iovec parts[] = {{(void *)answer.p, answer.n - sizeof(opened)},
                                   {&opened, sizeof(opened)}};
     memcpy(&opened, answer.p + parts[0].iov_len, sizeof(opened));
-    opened.open_flags |= FOPEN_DIRECT_IO;
+    opened.open_flags |= open_flags;
+    opened.stamp = 0;
     return writev(device, parts, 2) >= 0;
 }
 
@@ -211,6 +225,9 @@ static int answer_init(int device, const struct fuse_in_header *h, bool checks,
     if (in->flags & FUSE_INIT_EXT)
         offered |= (uint64_t)in->flags2 << 32;
     uint64_t taken = offered & (WANTED | FUSE_INIT_EXT | (checks ? FUSE_POSIX_ACL : 0));
+    /* Then no read(2) depends on it, and it would drop pages for the mtime of the mount's own writes. */
+    if (taken & FUSE_DIRECT_IO_ALLOW_MMAP)
+        taken &= ~(uint64_t)FUSE_AUTO_INVAL_DATA;
     a.out = (struct fuse_init_out){.major = FUSE_KERNEL_VERSION,
                                    .minor = MIN(in->minor, FUSE_KERNEL_MINOR_VERSION),
                                    .max_readahead = MIN(in->max_readahead, readahead_kib * 1024),

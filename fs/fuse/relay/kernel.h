@@ -18,9 +18,10 @@
  * checks: as for relay_greet. */
 NODISCARD int kernel_greet(int device, const struct fuse_in_header *h, size_t n, bool checks,
                            unsigned readahead_kib, uint64_t *ret_flags);
-/* Writes a node's answer to request h; false: the kernel does not take it. direct: a file that it opens is read
- * and written past the page cache. A guest is not notified of stale pages, and size and time may not show it. */
-bool kernel_answer(int device, const struct fuse_in_header *h, struct bytes answer, bool direct);
+/* Writes a node's answer to request h; false: the kernel does not take it. open_flags: FOPEN_ flags to add, if it opens
+ * a file. */
+bool kernel_answer(int device, const struct fuse_in_header *h, struct bytes answer,
+                   uint32_t open_flags);
 
 /* Gives a request the form that nodes of all architectures understand. */
 void kernel_encode(struct fuse_in_header *h);
@@ -36,6 +37,7 @@ bool kernel_answer_fits(const struct fuse_in_header *h, struct bytes answer);
 int kernel_error_of(struct bytes answer);
 uint64_t kernel_opened_by(const struct fuse_in_header *h, struct bytes answer);
 uint64_t kernel_handle_opened(const struct fuse_in_header *h, struct bytes answer); /* or 0 */
+uint32_t kernel_stamp_opened(const struct fuse_in_header *h, struct bytes answer);  /* or 0 */
 
 /* Of a request that opens a file. */
 int kernel_access_mode(const struct fuse_in_header *h);

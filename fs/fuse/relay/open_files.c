@@ -3,7 +3,6 @@
 
 #include "cluster/base/clock.h"
 #include "cluster/base/periodic.h"
-#include "fs/fuse/base/held_locks.h"
 #include "fs/fuse/base/slots.h"
 #include "fs/fuse/kcache/kcache.h"
 #include "fs/fuse/relay/kernel.h"
@@ -11,16 +10,13 @@
 #include "fs/schema/schema.h"
 #include "fs/saved/marks.h"
 
-#define PERIOD_MS 300
-#define ORDERS    256
+#define PERIOD_MS  300
+#define ORDERS     256
+#define STAMPS_MAX (GUEST_STAMPS_MAX - 1) /* beside GUEST_BY_OTHERS */
 
-/* A stamp also changes with this mount's own writes. But while the mount has a write lock on the whole file, no
- * other one that uses such locks writes. So the next lock need not drop the pages for a stamp from that time. */
-struct whole_lock {
-    uint32_t kind; /* its lk_flags */
-    bool is_held, has_written;
-    uint64_t stamp; /* at its end; or 0 */
-};
+/* A WRITE that is shorter and does not end its call has at least 64 of the 1024 pieces of a writev(2). */
+#define SHORT_WRITE     (GUEST_IO_MAX / 2)
+#define SHORT_PARTS_MAX 16
 
 struct open_file {
     uint64_t ino;
@@ -30,9 +26,12 @@ struct open_file {
     bool readable;  /* the kernel may have pages of it */
     bool stamped;   /* .. and none of them is older than the stamp */
     uint64_t stamp; /* struct guest_stamp */
+    bool is_sized;  /* the kernel's size is not older than the stamp either */
     bool has_pages; /* a request has filled one */
     bool mappable;  /* for writing: it has been open with O_RDWR */
-    struct whole_lock whole;
+    unsigned short_parts;  /* so many more may belong to a call during which a page was read */
+    uint64_t write_end;    /* of the last direct WRITE */
+    uint64_t doubted_ns;   /* when a request of this mount may last have left stale pages */
     uint64_t truncated_ns; /* when this mount's last truncation ended */
 };
 
@@ -53,15 +52,18 @@ struct relay_files {
     bool sleeping;
 };
 
-void relay_files_opened(struct relay_files *f, uint64_t ino, int access_mode)
+void relay_files_opened(struct relay_files *f, uint64_t ino, int access_mode, uint32_t stamp)
 {
     const bool to_read = access_mode != O_WRONLY;
+    const uint64_t marked = marks_size(f->marks, ino);
 
     pthread_mutex_lock(&f->lock);
     struct open_file *file = g_hash_table_lookup(f->open, &ino);
     if (!file) {
         file = g_new0(struct open_file, 1);
         file->ino = ino;
+        file->stamped = stamp != 0; /* this open drops the pages */
+        file->stamp = stamp ^ marked;
         file->truncated_ns = clock_mono_ns(); /* it may have been, while it was closed */
         file->eof = eof_page_create(ino);
         file->opens = saved_add(f->saved, SAVED_GUEST_FILE, &(struct saved_count){.ino = ino},
@@ -150,6 +152,18 @@ static bool drop_and_raise(struct relay_files *f, struct page_drop drop)
     return inval_process_drop_pages(f->session, drop);
 }
 
+/* The next round or lock drops the file's pages. */
+static void doubt_pages(struct relay_files *f, uint64_t ino)
+{
+    pthread_mutex_lock(&f->lock);
+    struct open_file *file = g_hash_table_lookup(f->open, &ino);
+    if (file) {
+        file->stamped = false;
+        file->doubted_ns = clock_mono_ns();
+    }
+    pthread_mutex_unlock(&f->lock);
+}
+
 static bool truncates(const struct fuse_in_header *h)
 {
     const struct fuse_setattr_in *setattr = (const void *)(h + 1);
@@ -173,51 +187,88 @@ static void end_truncation(struct relay_files *f, const struct fuse_in_header *h
 }
 
 /* Growth that this mount's writes do not explain is another mount's. The drop makes the kernel discard the
- * answer, so it does what that would have done: it drops all pages, and raises the size. */
-static void before_size_is_shown(struct relay_files *f, struct inode_size shown, uint64_t asked_ns)
+ * answer, so it does what that would have done: it drops all pages, and raises the size. False: that has failed. */
+static bool before_size_is_shown(struct relay_files *f, struct inode_size shown, uint64_t asked_ns)
 {
     uint64_t known = 0;
     struct eof_page *eof CLEANUP(eof_page_unref) = ref_eof_page(f, shown.ino, &known);
     const struct page_drop drop = {
         .ino = shown.ino, .size = shown.size, .size_ns = asked_ns, .timeout_ns = EOF_PAGE_WAIT_NS};
+    bool is_clean = true;
 
     if (!eof)
-        return;
+        return true;
     if (shown.size > known && eof_page_is_below(eof, shown.size)) {
         eof_page_drop_begin(eof);
-        eof_page_drop_end(eof, drop_and_raise(f, drop));
+        is_clean = drop_and_raise(f, drop);
+        eof_page_drop_end(eof, is_clean);
     } else {
         eof_page_await_writes(eof, shown.size);
     }
     record_size(f, shown.ino, shown.size, true);
+    return is_clean;
 }
 
-static void note_request(struct relay_files *f, const struct fuse_in_header *h, bool fills_page)
+/* Before the request is sent, or a stat(2) could take the growth for another mount's. */
+static void record_growth(struct relay_files *f, const struct fuse_in_header *h)
+{
+    const struct fuse_write_in *write = (const void *)(h + 1);
+    const struct fuse_setattr_in *setattr = (const void *)(h + 1);
+    const struct fuse_fallocate_in *fallocate = (const void *)(h + 1);
+
+    if (h->opcode == FUSE_WRITE)
+        record_size(f, h->nodeid, write->offset + write->size, false);
+    else if (h->opcode == FUSE_SETATTR && truncates(h))
+        record_size(f, h->nodeid, setattr->size, false);
+    else if (h->opcode == FUSE_FALLOCATE && !(fallocate->mode & FALLOC_FL_KEEP_SIZE))
+        record_size(f, h->nodeid, fallocate->offset + fallocate->length, false);
+}
+
+static void note_page(struct relay_files *f, const struct fuse_in_header *h)
 {
     pthread_mutex_lock(&f->lock);
     struct open_file *file = g_hash_table_lookup(f->open, &h->nodeid);
-    if (file) {
-        file->has_pages |= fills_page;
-        file->whole.has_written |= h->opcode == FUSE_WRITE;
-        file->whole.is_held &= h->opcode != FUSE_FLUSH && h->opcode != FUSE_RELEASE;
-    }
+    if (file)
+        file->has_pages = true;
+    if (file && h->opcode == FUSE_READ)
+        file->short_parts = SHORT_PARTS_MAX + 1;
     pthread_mutex_unlock(&f->lock);
 }
 
+/* page_order takes a short WRITE for the end of its call, and so misses the stale pages of a writev(2) of many pieces.
+ * True: this direct WRITE may have such pages. */
+static bool note_direct_write(struct relay_files *f, const struct fuse_in_header *h)
+{
+    const struct fuse_write_in *write = (const void *)(h + 1);
+    bool may = false;
+
+    pthread_mutex_lock(&f->lock);
+    struct open_file *file = g_hash_table_lookup(f->open, &h->nodeid);
+    if (file && file->short_parts > 0) {
+        may = write->offset == file->write_end;
+        file->short_parts -= write->size < SHORT_WRITE;
+    }
+    if (file)
+        file->write_end = write->offset + write->size;
+    pthread_mutex_unlock(&f->lock);
+    return may;
+}
+
 int relay_files_io_begin(struct relay_files *f, struct relay_io *io, struct fuse_in_header *h,
-                         const struct client_cancel *cancel)
+                         bool is_direct, const struct client_cancel *cancel)
 {
     const struct fuse_read_in *read = (const void *)(h + 1);
     const struct fuse_write_in *write = (const void *)(h + 1);
 
     const int r = page_order_begin(f->page_order, &io->turn, h, cancel);
     io->began_ns = clock_mono_ns();
-    if (h->opcode == FUSE_WRITE)
-        record_size(f, h->nodeid, write->offset + write->size, false);
+    record_growth(f, h);
     io->writes = h->opcode == FUSE_WRITE && (write->write_flags & FUSE_WRITE_LOCKOWNER);
-    const bool fills_page = kernel_fills_cache(h) || (h->opcode == FUSE_WRITE && !io->writes);
-    if (fills_page || io->writes || h->opcode == FUSE_FLUSH || h->opcode == FUSE_RELEASE)
-        note_request(f, h, fills_page);
+    io->may_continue_call = io->writes && !(write->flags & O_APPEND) && note_direct_write(f, h);
+    io->leaves_doubt =
+        !is_direct && h->opcode == FUSE_WRITE && !writes_cached_pages(h->opcode, write);
+    if (kernel_fills_cache(h) || (h->opcode == FUSE_WRITE && !io->writes))
+        note_page(f, h);
     io->eof = io->writes || kernel_fills_cache(h) ? ref_eof_page(f, h->nodeid, NULL) : NULL;
     if (io->eof && io->writes)
         eof_page_write_begin(io->eof, &io->range, write->offset, write->size);
@@ -226,33 +277,43 @@ int relay_files_io_begin(struct relay_files *f, struct relay_io *io, struct fuse
     return r;
 }
 
-static void drop_written_pages(struct relay_files *f, const struct fuse_in_header *h, int64_t done)
+static bool drop_written_pages(struct relay_files *f, const struct fuse_in_header *h, int64_t done)
 {
     const struct fuse_write_in *write = (const void *)(h + 1);
     const struct page_drop drop = {.ino = h->nodeid, .from = write->offset, .n = (uint64_t)done};
 
     slot_park(true);
-    (void)inval_process_drop_pages(f->session, drop);
+    const bool dropped = inval_process_drop_pages(f->session, drop);
     slot_park(false);
+    return dropped;
 }
 
-/* If a drop fails, the thread's next round makes up for it. */
+/* It may have taken effect all the same, and the kernel's pages and size do not show that. */
+static bool is_failed_change(const struct fuse_in_header *h, struct bytes answer)
+{
+    return (h->opcode == FUSE_WRITE || h->opcode == FUSE_FALLOCATE || truncates(h)) &&
+           (!kernel_answer_fits(h, answer) || kernel_error_of(answer));
+}
+
 void relay_files_io_end(struct relay_files *f, struct relay_io *io, const struct fuse_in_header *h,
                         struct bytes answer)
 {
     const struct inode_size shown = kernel_size_shown(h, answer);
     const int64_t done = kernel_bytes_done(h, answer);
+    bool is_clean = !io->leaves_doubt && !is_failed_change(h, answer);
 
-    if (page_order_executed(f->page_order, &io->turn, done))
-        drop_written_pages(f, h, done);
+    if (page_order_executed(f->page_order, &io->turn, done) || (io->may_continue_call && done > 0))
+        is_clean &= drop_written_pages(f, h, done);
     if (shown.ino)
-        before_size_is_shown(f, shown, io->began_ns);
+        is_clean &= before_size_is_shown(f, shown, io->began_ns);
     else if (truncates(h))
         end_truncation(f, h);
     else if (io->eof && io->writes)
-        (void)eof_page_write_end(io->eof, &io->range, done, f->session);
+        is_clean &= eof_page_write_end(io->eof, &io->range, done, f->session);
     else if (io->eof)
         eof_page_read_end(io->eof, &io->range, done);
+    if (!is_clean)
+        doubt_pages(f, shown.ino ?: h->nodeid);
     eof_page_unref(TAKE(io->eof));
     page_order_end(f->page_order, &io->turn);
 }
@@ -265,16 +326,29 @@ struct read_order *relay_files_read_begin(struct relay_files *f, uint64_t ino)
     return order;
 }
 
+/* Fills ret with n stamps, at most STAMPS_MAX. False: the node does not say, and ret is unchanged. */
+static bool ask_for_stamps(struct relay_files *f, const uint64_t *inos, size_t n,
+                           struct client_cancel *cancel, struct guest_stamp *ret)
+{
+    struct enc in CLEANUP(enc_finish) = {0};
+    struct enc out CLEANUP(enc_finish) = {0};
+
+    enc_raw(&in, &(uint64_t){GUEST_BY_OTHERS}, sizeof(*inos));
+    enc_raw(&in, inos, n * sizeof(*inos));
+    if (relay_nodes_query(f->nodes, GUEST_STAMPS, enc_view(&in), cancel, &out) != 0 ||
+        out.n != (1 + n) * sizeof(*ret))
+        return false;
+    memcpy(ret, out.p + sizeof(*ret), n * sizeof(*ret));
+    return true;
+}
+
 /* Zeroed if the node does not say. */
 static struct guest_stamp ask_for_stamp(struct relay_files *f, uint64_t ino,
                                         struct client_cancel *cancel)
 {
-    struct enc out CLEANUP(enc_finish) = {0};
     struct guest_stamp now = {0};
 
-    if (relay_nodes_query(f->nodes, GUEST_STAMPS, bytes_of(&ino, sizeof(ino)), cancel, &out) == 0 &&
-        out.n == sizeof(now))
-        memcpy(&now, out.p, sizeof(now));
+    (void)ask_for_stamps(f, &ino, 1, cancel, &now);
     return now;
 }
 
@@ -288,23 +362,39 @@ bool relay_files_is_behind_end(struct relay_files *f, uint64_t ino, uint64_t off
 
 /* --- stale pages --- */
 
-static bool drop_pages(struct relay_files *f, uint64_t ino, uint64_t size, uint64_t asked_ns)
+static bool drop_pages(struct relay_files *f, struct page_drop drop)
 {
     slot_park(true);
-    const bool dropped =
-        drop_and_raise(f, (struct page_drop){.ino = ino, .size = size, .size_ns = asked_ns});
+    const bool dropped = drop_and_raise(f, drop);
     slot_park(false);
     return dropped;
 }
 
-/* The first time they may be: they were read before any stamp was taken. */
-static bool may_be_older(struct relay_files *f, uint64_t ino, uint64_t stamp)
+enum staleness { NOTHING_STALE, SIZE_STALE, PAGES_STALE };
+
+static enum staleness staleness_of(struct relay_files *f, uint64_t ino, uint64_t stamp)
 {
+    enum staleness stale = NOTHING_STALE;
+
     pthread_mutex_lock(&f->lock);
     const struct open_file *file = g_hash_table_lookup(f->open, &ino);
-    const bool may = file && (!file->stamped || file->stamp != stamp);
+    if (file && (!file->stamped || file->stamp != stamp))
+        stale = PAGES_STALE;
+    else if (file && !file->is_sized) /* the file may have grown between its lookup and the open */
+        stale = SIZE_STALE;
     pthread_mutex_unlock(&f->lock);
-    return may;
+    return stale;
+}
+
+/* Narrows a drop to a page that the file does not have, so that it only raises the size. */
+static void spare_pages(struct relay_files *f, struct page_drop *drop)
+{
+    struct eof_page *eof CLEANUP(eof_page_unref) = ref_eof_page(f, drop->ino, NULL);
+
+    if (eof)
+        eof_page_await_writes(eof, drop->size);
+    drop->from = FS_FILE_MAX - 1;
+    drop->n = 1;
 }
 
 /* The stamp counts only afterwards, or a lock could be granted during another thread's drop. It does not count
@@ -313,59 +403,47 @@ static void drop_if_older(struct relay_files *f, uint64_t ino, struct guest_stam
                           uint64_t asked_ns)
 {
     const uint64_t stamp = now.stamp ^ marks_size(f->marks, ino);
+    const enum staleness stale = staleness_of(f, ino, stamp);
+    struct page_drop drop = {.ino = ino, .size = now.size, .size_ns = asked_ns};
 
-    if (!may_be_older(f, ino, stamp))
+    if (stale == NOTHING_STALE)
         return;
-    const bool dropped = drop_pages(f, ino, now.size, asked_ns);
+    if (stale == SIZE_STALE)
+        spare_pages(f, &drop);
+    const bool dropped = drop_pages(f, drop);
     pthread_mutex_lock(&f->lock);
     struct open_file *file = g_hash_table_lookup(f->open, &ino);
-    if (file && dropped && file->truncated_ns < asked_ns) {
-        file->stamped = true;
+    if (file && dropped && MAX(file->truncated_ns, file->doubted_ns) < asked_ns) {
+        file->stamped = file->is_sized = true;
         file->stamp = stamp;
     }
     pthread_mutex_unlock(&f->lock);
 }
 
-/* --- locks --- */
+/* --- opens and locks --- */
 
-void relay_files_locked(struct relay_files *f, const struct fuse_in_header *h,
-                        struct client_cancel *cancel)
+bool relay_files_keeps_pages(struct relay_files *f, uint64_t ino, struct client_cancel *cancel)
 {
-    const struct fuse_lk_in *in = request_lock(h);
+    if (!relay_files_may_be_dirty(f, ino))
+        return false;
+    const uint64_t stamp = ask_for_stamp(f, ino, cancel).stamp;
+    return stamp && staleness_of(f, ino, stamp ^ marks_size(f->marks, ino)) != PAGES_STALE;
+}
 
+void relay_files_locked(struct relay_files *f, uint64_t ino, struct client_cancel *cancel)
+{
     pthread_mutex_lock(&f->lock);
-    struct open_file *file = g_hash_table_lookup(f->open, &h->nodeid);
+    const struct open_file *file = g_hash_table_lookup(f->open, &ino);
     const bool has_pages = file && file->has_pages;
-    const uint64_t own = file && file->whole.kind == in->lk_flags ? file->whole.stamp : 0;
-    if (file && in->lk.type == F_WRLCK && in->lk.start == 0 && in->lk.end >= INT64_MAX)
-        file->whole = (struct whole_lock){.kind = in->lk_flags, .is_held = true, .stamp = own};
     pthread_mutex_unlock(&f->lock);
     if (!has_pages)
         return;
     const uint64_t asked_ns = clock_mono_ns();
-    const struct guest_stamp now = ask_for_stamp(f, h->nodeid, cancel);
-    if (!now.stamp)
-        (void)drop_pages(f, h->nodeid, 0, asked_ns);
-    else if (now.stamp != own)
-        drop_if_older(f, h->nodeid, now, asked_ns);
-}
-
-void relay_files_unlocking(struct relay_files *f, const struct fuse_in_header *h,
-                           struct client_cancel *cancel)
-{
-    pthread_mutex_lock(&f->lock);
-    struct open_file *file = g_hash_table_lookup(f->open, &h->nodeid);
-    const bool asks = file && file->has_pages && file->whole.is_held && file->whole.has_written;
-    if (file)
-        file->whole.is_held = false;
-    pthread_mutex_unlock(&f->lock);
-    if (!asks)
-        return;
-    const uint64_t stamp = ask_for_stamp(f, h->nodeid, cancel).stamp;
-    pthread_mutex_lock(&f->lock);
-    if ((file = g_hash_table_lookup(f->open, &h->nodeid)))
-        file->whole.stamp = stamp;
-    pthread_mutex_unlock(&f->lock);
+    const struct guest_stamp now = ask_for_stamp(f, ino, cancel);
+    if (now.stamp)
+        drop_if_older(f, ino, now, asked_ns);
+    else
+        (void)drop_pages(f, (struct page_drop){.ino = ino});
 }
 
 /* --- the thread --- */
@@ -388,18 +466,13 @@ static GArray *list_readable(struct relay_files *f)
 
 static void refresh(struct relay_files *f, const uint64_t *inos, size_t n)
 {
-    struct enc stamps CLEANUP(enc_finish) = {0};
+    struct guest_stamp now[STAMPS_MAX];
     const uint64_t asked_ns = clock_mono_ns();
-    struct guest_stamp now;
 
-    if (relay_nodes_query(f->nodes, GUEST_STAMPS, bytes_of(inos, n * sizeof(*inos)), &f->cancel,
-                          &stamps) != 0 ||
-        stamps.n != n * sizeof(now))
+    if (!ask_for_stamps(f, inos, n, &f->cancel, now))
         return;
-    for (size_t i = 0; i < n; i++) {
-        memcpy(&now, stamps.p + i * sizeof(now), sizeof(now));
-        drop_if_older(f, inos[i], now, asked_ns);
-    }
+    for (size_t i = 0; i < n; i++)
+        drop_if_older(f, inos[i], now[i], asked_ns);
 }
 
 /* After a sleep it first waits for one period, so a file that is open only briefly costs nothing. */
@@ -414,8 +487,8 @@ static unsigned refresh_all(void *files)
     pthread_mutex_unlock(&f->lock);
     if (slept)
         return PERIOD_MS;
-    for (guint at = 0; at < inos->len; at += GUEST_STAMPS_MAX)
-        refresh(f, &g_array_index(inos, uint64_t, at), MIN(inos->len - at, GUEST_STAMPS_MAX));
+    for (guint at = 0; at < inos->len; at += STAMPS_MAX)
+        refresh(f, &g_array_index(inos, uint64_t, at), MIN(inos->len - at, STAMPS_MAX));
     return sleeps ? PERIODIC_IDLE : PERIOD_MS;
 }
 

@@ -4,7 +4,10 @@
  *
  * sendfile(2), splice(2) and mappings use the page cache without revalidating it, and a guest gets no change
  * notifications. So while a file is open for reading, a thread polls the node three times a second, and drops
- * the file's pages when it has changed, or when its mark begins or ends. A lock asks at once.
+ * the file's pages when somebody else has changed it, or when its mark begins or ends. A lock asks at once.
+ *
+ * A drop also removes the pages that a read(2) into a mapping has pinned, and that data is lost. So the mount's own changes
+ * cause none, unless they fail or the kernel is older than Linux 6.6, where a write(2) can leave stale pages.
  *
  * Any thread.
  * Errors are the codes of err.h.
@@ -27,33 +30,32 @@ NODISCARD int relay_files_create(struct relay_nodes *nodes, struct fuse_session 
 /* After inval_process_take_over. NULL is fine. */
 void relay_files_destroy(struct relay_files *f);
 
-/* Before the kernel gets an answer that opens this file; at RELEASE. */
-void relay_files_opened(struct relay_files *f, uint64_t ino, int access_mode);
+/* Before the kernel gets an answer that opens this file; at RELEASE. stamp: that of the answer, or 0. */
+void relay_files_opened(struct relay_files *f, uint64_t ino, int access_mode, uint32_t stamp);
 void relay_files_closed(struct relay_files *f, uint64_t ino);
 bool relay_files_is_open(struct relay_files *f, uint64_t ino);
 dirty_pages_possible_fn relay_files_may_be_dirty;
 
-/* Before the kernel learns that the lock request h is granted: drops the file's pages if it has changed. It may wait
+/* After relay_files_opened: whether the open is to leave the file's pages. It asks the node if they may be pinned. */
+bool relay_files_keeps_pages(struct relay_files *f, uint64_t ino, struct client_cancel *cancel);
+/* Before the kernel learns that a lock is granted: drops the file's pages if it has changed. It may wait
  * for the node and for other workers. A file without pages in the kernel costs nothing. */
-void relay_files_locked(struct relay_files *f, const struct fuse_in_header *h,
-                        struct client_cancel *cancel);
-/* Before the request h ends a write lock, when the file's pages are written back. It may ask the node. */
-void relay_files_unlocking(struct relay_files *f, const struct fuse_in_header *h,
-                           struct client_cancel *cancel);
+void relay_files_locked(struct relay_files *f, uint64_t ino, struct client_cancel *cancel);
 
 /* A request in progress; the fields are private. */
 struct relay_io {
     uint64_t began_ns;
     struct eof_page *eof;
     struct eof_io range;
-    bool writes;
+    bool writes, may_continue_call, leaves_doubt;
     struct page_turn turn;
 };
 /* Call these before any request goes to the node, and before the kernel gets the answer, which is empty if
  * none came. The first acts and returns like page_order_begin, and the second follows in any case. That may wait for
- * pages to be dropped (page_order.h, fs/fuse/kcache/eof_page.h). */
+ * pages to be dropped (page_order.h, fs/fuse/kcache/eof_page.h). is_direct: all files bypass the page cache. */
 NODISCARD int relay_files_io_begin(struct relay_files *f, struct relay_io *io,
-                                   struct fuse_in_header *h, const struct client_cancel *cancel);
+                                   struct fuse_in_header *h, bool is_direct,
+                                   const struct client_cancel *cancel);
 void relay_files_io_end(struct relay_files *f, struct relay_io *io, const struct fuse_in_header *h,
                         struct bytes answer);
 

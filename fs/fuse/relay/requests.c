@@ -40,9 +40,31 @@ static void queue_forget(struct relay *r, uint64_t id, uint64_t lookups)
     queue_inode_forget(r, relay_names_forget(r->names, id, lookups), lookups);
 }
 
-static bool pass_answer(struct relay *r, struct fuse_in_header *h, const struct relay_original *was,
+/* Files are read and written past the page cache: a guest is not notified of stale pages, and size and time may not
+ * show them. */
+static bool is_direct(const struct relay *r)
+{
+    return r->features & FUSE_DIRECT_IO_ALLOW_MMAP;
+}
+
+/* Returns the FOPEN_ flags to add. Before Linux 6.6, a CREATE that finds the file may leave its old pages. */
+static uint32_t note_open(struct relay_request *q, uint64_t ino, struct bytes answer)
+{
+    struct relay *r = q->relay;
+
+    relay_files_opened(r->files, ino, kernel_access_mode(q->h),
+                       is_direct(r) ? kernel_stamp_opened(q->h, answer) : 0);
+    if (!is_direct(r))
+        return 0;
+    return FOPEN_DIRECT_IO |
+           (relay_files_keeps_pages(r->files, ino, q->ask.cancel) ? FOPEN_KEEP_CACHE : 0);
+}
+
+static bool pass_answer(struct relay_request *q, const struct relay_original *was,
                         struct bytes answer)
 {
+    struct relay *r = q->relay;
+    struct fuse_in_header *h = q->h;
     union {
         struct fuse_out_header h;
         uint8_t bytes[RELAY_NAMES_ANSWER_MAX];
@@ -52,14 +74,13 @@ static bool pass_answer(struct relay *r, struct fuse_in_header *h, const struct 
     if (!kernel_answer_fits(h, answer) || is_lost_file(r, h, answer))
         return false;
     const uint64_t opened = kernel_opened_by(h, answer);
-    if (opened)
-        relay_files_opened(r->files, opened, kernel_access_mode(h));
+    const uint32_t open_flags = opened ? note_open(q, opened, answer) : 0;
     struct rename_attempt *attempt = kernel_error_of(answer) ? NULL : slot_rename_attempt();
     if (answer.n <= sizeof(copy) && (!attempt || rename_attempt_note(attempt))) {
         answer.p = memcpy(&copy, answer.p, answer.n);
         entered = relay_names_answer(r->names, h, was, &copy.h);
     }
-    if (kernel_answer(r->device, h, answer, r->features & FUSE_DIRECT_IO_ALLOW_MMAP))
+    if (kernel_answer(r->device, h, answer, open_flags))
         return true;
     if (opened) {
         relay_files_closed(r->files, opened);
@@ -136,7 +157,7 @@ static void pass_on(struct relay_request *q)
         relay_files_closed(r->files, q->h->nodeid);
     struct read_order *order =
         kernel_fills_cache(q->h) ? relay_files_read_begin(r->files, q->h->nodeid) : NULL;
-    int err = relay_files_io_begin(r->files, &io, q->h, q->ask.cancel);
+    int err = relay_files_io_begin(r->files, &io, q->h, is_direct(r), q->ask.cancel);
     kernel_encode(q->h);
     if (q->h->opcode == FUSE_WRITE && dirty_pages_may_buffer(q->h->nodeid))
         ((struct fuse_write_in *)(void *)(q->h + 1))->write_flags |= GUEST_WRITE_MAY_BUFFER;
@@ -164,7 +185,7 @@ static void pass_on(struct relay_request *q)
         kernel_refuse(r->device, q->h->unique, errno_of(err));
     else if (is_refused(q->h, answer, GUEST_NOT_OWNER))
         kernel_refuse(r->device, q->h->unique, EPERM);
-    else if (!pass_answer(r, q->h, &was, answer))
+    else if (!pass_answer(q, &was, answer))
         kernel_refuse(r->device, q->h->unique, EIO);
     if (order)
         read_order_end(order, err == 0 && answer.n < sizeof(struct fuse_out_header) + read->size);

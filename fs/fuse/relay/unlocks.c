@@ -145,14 +145,11 @@ static bool is_cancelled(void *request)
     return relay_is_cancelled(((struct relay_request *)request)->ask.cancel);
 }
 
-static int settle_pages(void *relay, void *request, const struct fuse_in_header *h)
+static int settle_pages(void *relay UNUSED, void *request, const struct fuse_in_header *h)
 {
-    struct relay_request *q = request;
-    const int r =
-        dirty_pages_owe(h->nodeid, h->pid) ? dirty_pages_write_back(h->nodeid, is_cancelled, q) : 0;
-
-    relay_files_unlocking(((struct relay *)relay)->files, h, q->ask.cancel);
-    return r;
+    return dirty_pages_owe(h->nodeid, h->pid)
+               ? dirty_pages_write_back(h->nodeid, is_cancelled, request)
+               : 0;
 }
 
 struct unlock_barrier *relay_barrier_create(struct relay *r)
@@ -219,7 +216,7 @@ static void note_success(struct relay_request *q, const struct barrier_request *
     const uint64_t handle = kernel_handle_opened(q->h, answer);
 
     if (request_takes_lock(q->h) && barrier_may_guard_pages(request))
-        relay_files_locked(q->relay->files, q->h, q->ask.cancel);
+        relay_files_locked(q->relay->files, q->h->nodeid, q->ask.cancel);
     if (opcode == GUEST_RELINK)
         q->h->opcode = FUSE_LINK;
     if (handle)

@@ -91,7 +91,7 @@ guest_fixture_dep = declare_dependency(
     dependencies: [guest_dep, kv_dep, t_dep]), fs_fixture, kv_fixture],
   dependencies: [guest_dep, client_txn_dep, kv_dep, t_dep, threads])
 foreach name : ['guest', 'guest_damaged', 'guest_fence', 'guest_handover', 'guest_locks', 'guest_permissions', 'guest_privilege', 'guest_subtree',
-                'guest_links', 'guest_waiters']
+                'guest_links', 'guest_stamps', 'guest_waiters']
   exe = executable('test_fs_' + name, 'guest' / name + '.c', dependencies: guest_fixture_dep)
   test('fs-' + name, exe, suite: 'unit', timeout: 120)
   foreach pattern : {'guest': ['*while*'], 'guest_fence': ['*'], 'guest_locks': ['*']}.get(name, [])

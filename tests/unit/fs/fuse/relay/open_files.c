@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The size that a guest's kernel knows, when a drop of pages meets a truncation. The clock moves only when told to. */
+/* When a guest drops pages, and the size that its kernel knows afterwards. The clock moves only when told to. */
 #include "fs/fuse/relay/open_files.h"
 
 #include <fcntl.h>
 #include <linux/fuse.h>
 #include <unistd.h>
 #include "cluster/base/clock.h"
+#include "fs/fuse/relay/kernel.h"
 #include "fs/saved/marks.h"
 #include "tests/lib/t.h"
 
@@ -21,7 +22,8 @@ enum stage { NOWHERE, IN_DROP, BEFORE_RAISE, AT_LAST_PAGE };
 static struct relay_files *files;
 static _Atomic uint64_t now_ns = 1, node_size, kernel_size;
 static _Atomic enum stage held, reached;
-static _Atomic unsigned locker_waits;
+static _Atomic unsigned locker_waits, full_drops, partial_drops;
+static bool is_direct;
 static _Thread_local void (*on_wait)(void);
 static void (*on_stamp)(void);
 static pthread_t locker;
@@ -53,9 +55,10 @@ static void pass(enum stage stage)
     }
 }
 
-int notify_inval_pages(int device UNUSED, uint64_t id UNUSED, uint64_t from UNUSED,
-                       uint64_t n UNUSED)
+int notify_inval_pages(int device UNUSED, uint64_t id UNUSED, uint64_t from, uint64_t n)
 {
+    full_drops += n == 0;
+    partial_drops += n > 0 && from < node_size;
     pass(IN_DROP);
     return 0;
 }
@@ -90,6 +93,7 @@ int relay_nodes_query(struct relay_nodes *n UNUSED, unsigned opcode UNUSED, stru
 {
     const struct guest_stamp now = {.stamp = node_size, .size = node_size};
 
+    enc_raw(ret, &(struct guest_stamp){0}, sizeof(now));
     enc_raw(ret, &now, sizeof(now));
     if (on_stamp)
         TAKE(on_stamp)();
@@ -98,12 +102,42 @@ int relay_nodes_query(struct relay_nodes *n UNUSED, unsigned opcode UNUSED, stru
 
 /* --- requests --- */
 
+/* Gets no answer. */
 static void serve(struct fuse_in_header *h)
 {
     struct relay_io io;
 
-    T_OK(relay_files_io_begin(files, &io, h, NULL));
+    T_OK(relay_files_io_begin(files, &io, h, is_direct, NULL));
     relay_files_io_end(files, &io, h, BYTES_NONE);
+}
+
+static void read_page(void)
+{
+    struct {
+        struct fuse_in_header h;
+        struct fuse_read_in in;
+    } m = {{.opcode = FUSE_READ, .nodeid = INO}, {.size = NEW_SIZE}};
+
+    serve(&m.h);
+}
+
+static void write_byte(uint64_t offset, uint32_t write_flags)
+{
+    struct {
+        struct fuse_in_header h;
+        struct fuse_write_in in;
+        char byte;
+    } m = {{.opcode = FUSE_WRITE, .nodeid = INO},
+           {.offset = offset, .size = 1, .write_flags = write_flags},
+           'x'};
+    const struct {
+        struct fuse_out_header h;
+        struct fuse_write_out out;
+    } a = {{.len = sizeof(a)}, {.size = 1}};
+    struct relay_io io;
+
+    T_OK(relay_files_io_begin(files, &io, &m.h, is_direct, NULL));
+    relay_files_io_end(files, &io, &m.h, bytes_of(&a, sizeof(a)));
 }
 
 static void truncate_file(void)
@@ -119,27 +153,29 @@ static void truncate_file(void)
 
 static void lock_file(void)
 {
-    const struct {
-        struct fuse_in_header h;
-        struct fuse_lk_in in;
-    } m = {{.opcode = FUSE_SETLK, .nodeid = INO}, {.lk.type = F_RDLCK}};
-
-    relay_files_locked(files, &m.h, NULL);
+    relay_files_locked(files, INO, NULL);
 }
 
-/* Write-only, so that the poll leaves it alone; with a page, so that a lock drops that. */
+/* Write-only, so that the poll leaves it alone; with a page, so that a lock asks the node. */
+static void open_with(uint32_t stamp)
+{
+    T_OK(relay_files_create(NULL, NULL, NULL, NULL, &files));
+    relay_files_opened(files, INO, O_WRONLY, stamp);
+    node_size = OLD_SIZE;
+    kernel_size = full_drops = partial_drops = 0;
+    is_direct = true;
+    read_page();
+}
+
 static int open_file(void **state UNUSED)
 {
-    struct {
-        struct fuse_in_header h;
-        struct fuse_write_in in;
-    } m = {{.opcode = FUSE_WRITE, .nodeid = INO}, {0}};
+    open_with(0);
+    return 0;
+}
 
-    T_OK(relay_files_create(NULL, NULL, NULL, NULL, &files));
-    relay_files_opened(files, INO, O_WRONLY);
-    serve(&m.h);
-    node_size = OLD_SIZE;
-    kernel_size = 0;
+static int open_current(void **state UNUSED)
+{
+    open_with(OLD_SIZE);
     return 0;
 }
 
@@ -196,6 +232,61 @@ static void end_drop(void)
 
 /* --- tests --- */
 
+TEST_WITH(an_unchanged_file_gets_its_size_and_keeps_its_pages, open_current, close_file)
+{
+    lock_file();
+    assert_int_equal(kernel_size, OLD_SIZE);
+    assert_int_equal(full_drops + partial_drops, 0);
+}
+
+TEST_WITH(own_writes_drop_no_other_pages, open_current, close_file)
+{
+    write_byte(1, FUSE_WRITE_LOCKOWNER);
+    write_byte(1, FUSE_WRITE_CACHE);
+    lock_file();
+    assert_int_equal(full_drops, 0);
+}
+
+TEST_WITH(a_change_without_an_answer_drops_the_pages, open_current, close_file)
+{
+    truncate_file();
+    lock_file();
+    assert_int_not_equal(full_drops, 0);
+}
+
+TEST_WITH(a_write_on_an_old_kernel_drops_the_pages, open_current, close_file)
+{
+    is_direct = false;
+    write_byte(1, 0);
+    lock_file();
+    assert_int_not_equal(full_drops, 0);
+}
+
+TEST_WITH(a_write_back_on_an_old_kernel_does_not, open_current, close_file)
+{
+    is_direct = false;
+    write_byte(1, FUSE_WRITE_CACHE);
+    lock_file();
+    assert_int_equal(full_drops, 0);
+}
+
+TEST_WITH(the_second_short_part_of_a_call_drops_its_pages, open_current, close_file)
+{
+    write_byte(1, FUSE_WRITE_LOCKOWNER);
+    partial_drops = 0;
+    write_byte(2, FUSE_WRITE_LOCKOWNER);
+    assert_int_not_equal(partial_drops, 0);
+}
+
+TEST_WITH(a_long_run_of_short_writes_drops_nothing_in_the_end, open_current, close_file)
+{
+    for (uint64_t at = 0; at < 100; at++) {
+        partial_drops = 0;
+        write_byte(at, FUSE_WRITE_LOCKOWNER);
+    }
+    assert_int_equal(partial_drops, 0);
+}
+
 TEST_WITH(a_slow_drop_raises_the_size, open_file, close_file)
 {
     begin_slow_drop();
@@ -216,7 +307,7 @@ TEST_WITH(a_slow_drop_does_not_undo_the_truncation_of_a_closed_file, open_file, 
     begin_slow_drop();
     relay_files_closed(files, INO);
     truncate_file();
-    relay_files_opened(files, INO, O_WRONLY);
+    relay_files_opened(files, INO, O_WRONLY, 0);
     end_drop();
     assert_int_equal(kernel_size, NEW_SIZE);
 }
@@ -254,6 +345,27 @@ TEST_WITH(a_truncation_does_not_wait_forever_for_the_last_page, open_file, close
     truncate_file();
     end_drop();
     assert_int_equal(kernel_size, NEW_SIZE);
+}
+
+static uint64_t flags_taken(uint32_t offered_flags2)
+{
+    const struct {
+        struct fuse_in_header h;
+        struct fuse_init_in in;
+    } m = {{.opcode = FUSE_INIT},
+           {.major = FUSE_KERNEL_VERSION, .minor = 45, .flags = ~0u, .flags2 = offered_flags2}};
+    const int sink = open("/dev/null", O_WRONLY | O_CLOEXEC);
+    uint64_t taken;
+
+    T_OK(kernel_greet(sink, &m.h, sizeof(m), true, 128, &taken));
+    (void)close(sink);
+    return taken;
+}
+
+TEST(a_new_mtime_drops_pages_only_where_reads_use_them)
+{
+    assert_true(flags_taken(0) & FUSE_AUTO_INVAL_DATA);
+    assert_false(flags_taken(~0u) & FUSE_AUTO_INVAL_DATA);
 }
 
 int main(int argc, char **argv)

@@ -421,7 +421,6 @@ TEST_WITH(the_kernel_keeps_no_written_data_back, set_up, tear_down)
 {
     const struct fuse_init_out out = greeting;
     assert_int_equal(out.flags & FUSE_WRITEBACK_CACHE, 0);
-    assert_true(out.flags & FUSE_AUTO_INVAL_DATA);
     assert_true(out.flags & FUSE_POSIX_LOCKS);
     assert_int_equal(out.max_write, MIB(1));
     assert_in_range(out.minor, 31, FUSE_KERNEL_MINOR_VERSION);
