@@ -36,6 +36,15 @@ for kind in client guest; do
 done
 
 cluster_mount "$T/client" -o allow_other 5>&- && guest_mount guest -o allow_other 5>&- || fail "mount"
+
+say "a capability that replaces ownership gives no group"
+mkdir client/shared && chown 5:65534 client/shared && chmod 2775 client/shared || fail "make a directory"
+setpriv --reuid 7 --regid 7 --clear-groups --inh-caps +fowner --ambient-caps +fowner python3 -c '
+import os, struct
+acl = struct.pack("<I" + "HHi" * 4, 2, 1, 7, -1, 4, 7, -1, 16, 5, -1, 32, 5, -1)
+os.setxattr("guest/shared", "system.posix_acl_access", acl)' || fail "set an ACL"
+same "$(stat -c %a client/shared)" 755 "the mode after an ACL from outside the group"
+
 for kind in client guest; do
     say "$kind: a rootless overlayfs copies a file up for a caller without capabilities"
     top=$kind/for-$kind
