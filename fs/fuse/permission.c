@@ -128,13 +128,6 @@ static bool may_be_for_write(const struct volume_attr *a, unsigned which, uint32
            (mode | (a->mode & (S_ISUID | S_ISGID))) == a->mode;
 }
 
-/* A rootless overlayfs sets the times of a file that it copies up. It has the capabilities of its mounter for that,
- * but /proc shows those of the caller, who may have the same user ID. */
-static bool may_be_copy_up(const struct request *r, unsigned which)
-{
-    return which == (VOLUME_ATIME | VOLUME_MTIME) && !caller_shares_namespace(&r->who);
-}
-
 /* tar(1) and rsync(1) make these calls for each file, so /proc is not read for the owner. Root is rarely without its
  * capabilities, and is checked only for the mode of an open file. Without a write-back cache, the kernel sets no times
  * of its own. */
@@ -151,13 +144,12 @@ int permission_check_setattr(struct request *r, fs_ino ino, unsigned which,
     if (r->who.uid == 0 && !((which & VOLUME_MODE) && volume_is_open(v, ino)))
         return 0;
     int err = volume_getattr(v, ino, &a);
-    if (err || r->who.uid == a.uid || may_be_for_write(&a, which, want->mode) ||
-        !capabilities_are_known(&r->who))
+    if (err || r->who.uid == a.uid || may_be_for_write(&a, which, want->mode))
         return err;
-    err = acl_check_setattr(&a, &r->who, which, want);
+    err = caller_check_setattr(&a, &r->who, which, want);
     if (err == W_OK)
         return access_of(r, &a, W_OK) == -EACCES ? -EACCES : 0;
-    return err && !may_be_copy_up(r, which) ? err : 0;
+    return err;
 }
 
 int permission_check_acl(struct request *r, fs_ino ino, const char *xattr)

@@ -40,6 +40,18 @@ void caller_identify(struct caller_privilege *p, struct volume_caller *who);
 /* After that: whether it is known, and in our user namespace. */
 bool caller_shares_namespace(const struct volume_caller *who);
 
+/* As acl_check_setattr, but 0 if the kernel may know of a capability that /proc does not show. A rootless overlayfs sets
+ * the times of a file that it copies up. It has the capabilities of its mounter for that, but /proc shows those of the
+ * caller, who may have the same user ID. */
+NODISCARD static inline int caller_check_setattr(const struct volume_attr *a,
+                                                 const struct volume_caller *who, unsigned which,
+                                                 const struct volume_attr *want)
+{
+    const int r = capabilities_are_known(who) ? acl_check_setattr(a, who, which, want) : 0;
+
+    return r && which == (VOLUME_ATIME | VOLUME_MTIME) && !caller_shares_namespace(who) ? 0 : r;
+}
+
 /* Whether it is the ordinary user who has mounted, and so has the certificate or owns the private store. Root's
  * mount has no such user, because every container has a uid 0. */
 bool caller_has_mounted(const struct volume_caller *who);

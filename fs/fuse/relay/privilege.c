@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include "fs/acl/acl.h"
 #include "fs/fuse/base/caller_privilege.h"
+#include "fs/fuse_attr.h"
 #include "fs/guest/protocol.h"
 #include "fs/saved/resume.h"
 
@@ -72,40 +73,36 @@ void relay_flag_truncation(struct fuse_in_header *h)
         setattr->valid |= FATTR_KILL_SUIDGID;
 }
 
-/* The FATTR_* that it sets. An ACL counts as the mode; the node ignores the mark for other extended attributes. */
-static uint32_t fields_set_by(const struct fuse_in_header *h)
+/* As fuse_setattr_decode, for any request. An ACL counts as the mode; the node ignores the mark for other extended
+ * attributes. */
+static unsigned fields_set_by(const struct fuse_in_header *h, struct volume_attr *ret)
 {
     if (h->opcode == FUSE_SETATTR)
-        return ((const struct fuse_setattr_in *)(const void *)(h + 1))->valid;
-    return h->opcode == FUSE_SETXATTR || h->opcode == FUSE_REMOVEXATTR ? FATTR_MODE : 0;
+        return fuse_setattr_decode((const void *)(h + 1), ret);
+    *ret = (struct volume_attr){0};
+    return h->opcode == FUSE_SETXATTR || h->opcode == FUSE_REMOVEXATTR ? VOLUME_MODE : 0;
 }
 
-void relay_ask_for_owner_check(struct fuse_in_header *h)
+bool relay_needs_owner_check(const struct fuse_in_header *h)
 {
-    const uint32_t fields = fields_set_by(h);
+    struct volume_attr want;
+    const unsigned which = fields_set_by(h, &want);
 
-    if (h->uid != 0 && fields && !(fields & FATTR_SIZE))
-        h->gid = GUEST_CHECK_OWNER;
+    return h->uid != 0 && which && !(which & VOLUME_SIZE);
 }
 
-bool relay_waive_owner_check(struct fuse_in_header *h, struct bytes refusal)
+bool relay_may_act_as_owner(const struct fuse_in_header *h, struct bytes refusal)
 {
-    const uint32_t fields = fields_set_by(h), times = FATTR_ATIME | FATTR_MTIME;
     struct caller_privilege process;
     const struct volume_caller who = {.uid = h->uid, .pid = h->pid, .source = &process.source};
+    struct volume_attr want;
+    const unsigned which = fields_set_by(h, &want);
     struct guest_owner owner;
 
     if (refusal.n != sizeof(struct fuse_out_header) + sizeof(owner))
         return false;
     memcpy(&owner, refusal.p + sizeof(struct fuse_out_header), sizeof(owner));
+    const struct volume_attr now = {.uid = owner.uid, .gid = owner.gid};
     caller_privilege_init(&process, (pid_t)h->pid, h->uid);
-    const bool capable = (!(fields & (FATTR_UID | FATTR_GID)) ||
-                          capable_on_inode(&who, CAP_CHOWN, owner.uid, owner.gid)) &&
-                         (!(fields & (FATTR_MODE | times)) || owner_or_capable(&who, owner.uid));
-    /* The last: see may_be_copy_up in fs/fuse/permission.c. */
-    const bool waived = capable || !capabilities_are_known(&who) ||
-                        (fields == times && !caller_shares_namespace(&who));
-    if (waived)
-        h->gid = NOBODY;
-    return waived;
+    return caller_check_setattr(&now, &who, which, &want) != -EPERM;
 }

@@ -19,10 +19,9 @@ void relay_flag_truncation(struct fuse_in_header *h);
 /* Whether it sets the attribute by which the mount's administrator accepts losses. No node gets that. */
 bool relay_is_command(const struct fuse_in_header *h);
 
-/* The kernel may take a former owner for the present one. So this has the node refuse what only the owner may do
- * (GUEST_CHECK_OWNER), unless the caller is root. May change h->gid. Not without FUSE_HANDLE_KILLPRIV_V2: such a kernel
- * sets the mode on behalf of any writer. */
-void relay_ask_for_owner_check(struct fuse_in_header *h);
-/* After the answer GUEST_NOT_OWNER. True: the caller has the capability, or may have it, and the request is ready to be
- * sent again. Reads /proc. */
-bool relay_waive_owner_check(struct fuse_in_header *h, struct bytes refusal);
+/* The kernel may take a former owner for the present one. True: the request may be one that only the owner may make, and
+ * its caller is not root, so send it with GUEST_CHECK_OWNER. Not without FUSE_HANDLE_KILLPRIV_V2: such a kernel sets the
+ * mode on behalf of any writer. */
+bool relay_needs_owner_check(const struct fuse_in_header *h);
+/* After the answer GUEST_NOT_OWNER: whether the caller has the capability, or may have it. Reads /proc. */
+bool relay_may_act_as_owner(const struct fuse_in_header *h, struct bytes refusal);

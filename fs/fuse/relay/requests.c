@@ -136,6 +136,24 @@ static bool is_refused(const struct fuse_in_header *h, struct bytes answer, int 
     return kernel_answer_fits(h, answer) && kernel_error_of(answer) == error;
 }
 
+/* As relay_barrier_ask. The node refuses a former owner, whose request is repeated if a capability allows it. */
+static int ask_node(struct relay_request *q, struct buf **ret, struct bytes *ret_answer)
+{
+    const uint32_t gid = q->h->gid;
+
+    if (!(q->relay->features & FUSE_HANDLE_KILLPRIV_V2) || !relay_needs_owner_check(q->h))
+        return relay_barrier_ask(q, ret, ret_answer);
+    q->h->gid = GUEST_CHECK_OWNER;
+    const int r = relay_barrier_ask(q, ret, ret_answer);
+    q->h->gid = gid;
+    if (r < 0 || !is_refused(q->h, *ret_answer, GUEST_NOT_OWNER) ||
+        !relay_may_act_as_owner(q->h, *ret_answer))
+        return r;
+    buf_unref(TAKE(*ret));
+    *ret_answer = BYTES_NONE;
+    return relay_barrier_ask(q, ret, ret_answer);
+}
+
 /* Asks the node and answers the kernel. */
 static void pass_on(struct relay_request *q)
 {
@@ -163,16 +181,10 @@ static void pass_on(struct relay_request *q)
         ((struct fuse_write_in *)(void *)(q->h + 1))->write_flags |= GUEST_WRITE_MAY_BUFFER;
     q->ask.attempt = slot_rename_attempt();
     if (err == 0)
-        err = relay_barrier_ask(q, &reply, &answer);
+        err = ask_node(q, &reply, &answer);
     if (err == 0 && q->h->opcode == FUSE_LOOKUP && (r->features & FUSE_POSIX_ACL) &&
         is_refused(q->h, answer, EACCES))
         defer_refusal(q, &reply, &answer);
-    if (err == 0 && is_refused(q->h, answer, GUEST_NOT_OWNER) &&
-        relay_waive_owner_check(q->h, answer)) {
-        buf_unref(TAKE(reply));
-        answer = BYTES_NONE;
-        err = relay_barrier_ask(q, &reply, &answer);
-    }
     relay_files_io_end(r->files, &io, q->h, err < 0 ? BYTES_NONE : answer);
 
     if (r->debug)
@@ -275,9 +287,7 @@ static void serve(struct relay_request *q)
         kernel_refuse(q->relay->device, q->h->unique, error ? error : run_command(q));
         return;
     }
-    if (q->relay->features & FUSE_HANDLE_KILLPRIV_V2)
-        relay_ask_for_owner_check(q->h);
-    else
+    if (!(q->relay->features & FUSE_HANDLE_KILLPRIV_V2))
         relay_flag_truncation(q->h);
     switch (q->h->opcode) {
     case FUSE_FORGET:

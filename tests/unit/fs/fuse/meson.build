@@ -36,7 +36,8 @@ foreach path, t : {
   'relay/relay': {'threads': true, 'sources': [
     'fuse/relay/failover.c', 'fuse/relay/handover.c', 'fuse/relay/kernel.c', 'fuse/relay/names.c', 'fuse/relay/unsynced.c',
     'fuse/relay/handles.c', 'fuse/relay/outcome.c', 'fuse/relay/renames.c', 'fuse/relay/reopen.c', 'schema/siphash.c',
-    'fuse/relay/binding.c', 'fuse/relay/search.c', 'fuse/relay/probe.c', 'fuse/relay/privilege.c', 'fuse/base/caller_privilege.c', 'acl/capability.c',
+    'fuse/relay/binding.c', 'fuse/relay/search.c', 'fuse/relay/probe.c', 'fuse/relay/privilege.c', 'fuse/base/caller_privilege.c',
+    'acl/acl.c', 'acl/capability.c',
     'fuse/relay/open_files.c', 'fuse/relay/relay.c', 'fuse/relay/requests.c', 'fuse/kcache/node_ids.c', 'fuse/kcache/node_names.c',
     'fuse/kcache/eof_page.c', 'fuse/kcache/read_order.c', 'fuse/base/caller.c', 'fuse/base/heap_trim.c', 'fuse/base/threads.c',
     'fuse/base/caller_process.c', 'fuse/base/slots.c', 'fuse/base/interrupt.c', 'fuse/relay/watch.c',
