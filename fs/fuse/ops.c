@@ -184,6 +184,8 @@ static void reply_setattr(struct request *r, fs_ino ino, unsigned which, int err
 {
     if (err && (which & VOLUME_SIZE)) /* it may take effect all the same */
         mtime_mask_forbid(r->d->kcache, ino);
+    if (!err && S_ISREG(a->mode))
+        invalidate_before_size_is_set(r->d->kcache, ino, a->size);
     r->reply = REPLY_SETATTR;
     request_attr(r, err, a);
 }

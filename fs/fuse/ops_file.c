@@ -44,6 +44,8 @@ static int open_file(struct request *r, struct handle *h, fuse_ino_t ino, struct
         fi->keep_cache = true;
     else if (!fi->direct_io && is_readable(fi->flags))
         fi->keep_cache = page_cache_may_keep(&h->pages);
+    if (fi->flags & O_TRUNC)
+        invalidate_before_size_is_set(r->d->kcache, ino, 0);
     mtime_mask_opened(&h->pages, fi->keep_cache, fi->flags & O_TRUNC);
     return 0;
 }

@@ -26,7 +26,7 @@ static bool is_size_current(const struct page_drop *drop)
     return is_current;
 }
 
-void invalidate_before_truncation(struct kcache *k, fs_ino ino, uint64_t size)
+void invalidate_before_size_is_set(struct kcache *k, fs_ino ino, uint64_t size)
 {
     struct bucket *b = bucket_lock(k, ino);
     struct open_pages *o = entry_find_open(b, ino);

@@ -136,8 +136,7 @@ enum attr_reply {
  * old mtime and its pages. Send *a as it is now, without a timeout. */
 NODISCARD bool mtime_mask_apply(struct kcache *k, enum attr_reply kind, uint32_t thread,
                                 struct volume_attr *a);
-/* Before every other reply with attributes. node: the inode's ID in that reply. For a truncation, this and the next
- * may wait as inval_process_await_raises does. */
+/* Before every other reply with attributes. node: the inode's ID in that reply. */
 void mtime_mask_record(struct kcache *k, uint64_t node, enum attr_reply kind,
                        const struct volume_attr *a);
 /* Before the reply to the open of an existing file. */
@@ -162,6 +161,9 @@ NODISCARD bool invalidate_before_read(struct kcache *k, struct volume_attr *a);
 /* Before any LOOKUP or GETATTR is answered with *a, so that a larger size exposes no padding (eof_page.h).
  * Not for SETATTR, during which the kernel cannot write back a dirty page in order to drop it. */
 void invalidate_before_growth(struct kcache *k, const struct volume_attr *a);
+/* Before a truncating open or any SETATTR is answered: the kernel takes that size whatever it had, even from a chmod(2).
+ * No drop raises it to an older one afterwards. Waits as inval_process_await_raises does. */
+void invalidate_before_size_is_set(struct kcache *k, fs_ino ino, uint64_t size);
 
 /* --- notify.c ----------------------------------------------------------------------------------- */
 

@@ -189,11 +189,6 @@ int attr_cache_notify(struct kcache *k, fs_ino ino);
  * owners and size already, and no older ACL. */
 void attr_cache_skip_repeats(struct inode_entry *e, const struct valid_attr *valid);
 
-/* --- invalidate.c --- */
-
-/* Before a reply that sets the kernel's size whatever it was, so that no drop raises it to an older one afterwards. */
-void invalidate_before_truncation(struct kcache *k, fs_ino ino, uint64_t size);
-
 /* --- mtime_mask.c --- */
 
 bool mtime_mask_is_supported(unsigned version); /* of Linux: LINUX_VERSION */

@@ -77,8 +77,6 @@ static void record(struct inode_entry *e, enum attr_reply kind, const struct vol
 void mtime_mask_record(struct kcache *k, uint64_t node, enum attr_reply kind,
                        const struct volume_attr *a)
 {
-    if (kind == REPLY_SETATTR && S_ISREG(a->mode))
-        invalidate_before_truncation(k, a->ino, a->size);
     if (!k->masks_mtime || !S_ISREG(a->mode))
         return;
     if (node != a->ino) { /* an alias has its own pages */
@@ -110,8 +108,6 @@ void mtime_mask_init(struct inode_entry *e)
 
 void mtime_mask_opened(struct page_handle *h, bool keeps_pages, bool truncates)
 {
-    if (truncates)
-        invalidate_before_truncation(h->kcache, h->entry->ino, 0);
     struct bucket *b = bucket_lock(h->kcache, h->entry->ino);
     struct open_pages *o = h->entry->open;
 

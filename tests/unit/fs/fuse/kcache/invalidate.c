@@ -53,35 +53,22 @@ TEST(another_mounts_write_is_invalidated_once_with_the_new_size)
 
 static void answer_truncation(void)
 {
-    const struct volume_attr a = {.ino = kernel.file.entry->ino, .mode = S_IFREG};
-    mtime_mask_record(kernel.k, a.ino, REPLY_SETATTR, &a);
-}
-
-static void answer_truncating_open(void)
-{
-    mtime_mask_opened(&kernel.file, false, true);
+    invalidate_before_size_is_set(kernel.k, kernel.file.entry->ino, 0);
 }
 
 /* After another mount has written six bytes. */
-static struct pair drop_during(void (*event)(void))
+static struct pair drop_during_truncation(void)
 {
     struct pair w = kernel_begin(pair_with_file(O_RDWR));
     write_elsewhere(&w, w.ino, "theirs");
-    kernel.on_drop = event;
+    kernel.on_drop = answer_truncation;
     assert_true(read_drops_pages(&w));
     return w;
 }
 
 TEST(a_drop_does_not_undo_a_truncation)
 {
-    struct pair w = drop_during(answer_truncation);
-    assert_int_equal(kernel.size, 0);
-    kernel_end(&w);
-}
-
-TEST(a_drop_does_not_undo_a_truncating_open)
-{
-    struct pair w = drop_during(answer_truncating_open);
+    struct pair w = drop_during_truncation();
     assert_int_equal(kernel.size, 0);
     kernel_end(&w);
 }
@@ -89,7 +76,7 @@ TEST(a_drop_does_not_undo_a_truncating_open)
 /* The other mount has written between the truncation and its reply. */
 TEST(a_size_that_was_ignored_for_a_truncation_is_raised_the_next_time)
 {
-    struct pair w = drop_during(answer_truncation);
+    struct pair w = drop_during_truncation();
     assert_true(drops_pages(&w));
     assert_int_equal(kernel.size, 6);
     kernel_end(&w);
