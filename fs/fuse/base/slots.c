@@ -54,10 +54,11 @@ struct slots {
     pthread_mutex_t lock; /* guards what follows */
     pthread_cond_t changed;
     GQueue queued, running;
-    GPtrArray *spare;        /* buffers */
-    _Atomic unsigned lent;   /* buffers that a WRITE has kept */
-    GSList *overdue;         /* struct slot */
-    bool is_pausing, paused; /* the first is set earlier */
+    GPtrArray *spare;      /* buffers */
+    _Atomic unsigned lent; /* buffers that a WRITE has kept */
+    GSList *overdue;       /* struct slot */
+    bool is_pausing;       /* from slots_pause to slots_resume */
+    bool paused;           /* .. and no request defers it */
 };
 
 static _Thread_local struct slot *current;
@@ -250,7 +251,7 @@ void slot_end(struct slot *slot)
     g_queue_unlink(&s->running, &slot->link);
     slot->record->owes_unlock = false;
     s->overdue = g_slist_remove(s->overdue, slot);
-    if (s->paused || slot->overdue)
+    if (s->is_pausing || slot->overdue)
         pthread_cond_broadcast(&s->changed);
     pthread_mutex_unlock(&s->lock);
     slot_destroy(slot);
@@ -341,20 +342,20 @@ void slot_defer_pause(void)
     struct slots *s = current->owner;
 
     pthread_mutex_lock(&s->lock);
-    while (s->is_pausing) {
-        current->record->started = 0;
-        pthread_mutex_unlock(&s->lock);
-        slot_park(true);
-        pthread_mutex_lock(&s->lock);
-        while (s->is_pausing)
-            pthread_cond_wait(&s->changed, &s->lock);
-        pthread_mutex_unlock(&s->lock);
-        slot_park(false);
-        pthread_mutex_lock(&s->lock);
-    }
-    current->record->started = 1;
-    current->defers_pause = true;
+    const bool waits = s->is_pausing;
+    current->defers_pause = !waits;
+    current->record->started = !waits;
     pthread_mutex_unlock(&s->lock);
+    if (!waits)
+        return;
+    slot_park(true);
+    pthread_mutex_lock(&s->lock);
+    while (s->is_pausing)
+        pthread_cond_wait(&s->changed, &s->lock);
+    current->defers_pause = true;
+    current->record->started = 1;
+    pthread_mutex_unlock(&s->lock);
+    slot_park(false);
 }
 
 static bool is_pause_deferred(const struct slots *s)
@@ -389,7 +390,7 @@ static bool may_be_left(const struct slots *s, const struct slot *slot)
 
     if (!slot->record->started)
         return true;
-    if (clock_mono_ns() < slot->since_ns + BLOCKED_NS || is_forget(h) || slot->defers_pause)
+    if (clock_mono_ns() < slot->since_ns + BLOCKED_NS || is_forget(h))
         return false;
     return !must_finish(h) || slot->is_parked || is_answered(s, h);
 }
@@ -408,11 +409,13 @@ bool slots_pause(struct slots *s, uint64_t until_ns)
 
     pthread_mutex_lock(&s->lock);
     s->is_pausing = true;
-    while (is_pause_deferred(s) && clock_mono_ns() < until_ns)
+    for (;;) {
+        s->paused = !is_pause_deferred(s); /* for good: no further request can defer it */
+        quiet = s->paused && is_quiet(s);
+        if (quiet || clock_mono_ns() >= until_ns)
+            break;
         cond_wait_until(&s->changed, &s->lock, clock_mono_ns() + POLL_NS);
-    s->paused = true;
-    while (!(quiet = is_quiet(s)) && clock_mono_ns() < until_ns)
-        cond_wait_until(&s->changed, &s->lock, clock_mono_ns() + POLL_NS);
+    }
     pthread_mutex_unlock(&s->lock);
     return quiet;
 }

@@ -40,8 +40,8 @@ static int set_up(void **state UNUSED)
 
 static int tear_down(void **state UNUSED)
 {
-    slots_destroy(slots);
-    saved_close(records);
+    slots_destroy(TAKE(slots));
+    saved_close(TAKE(records));
     return close(kernel) | close(device) | close(state_fd);
 }
 
@@ -166,12 +166,18 @@ TEST_WITH(a_request_whose_thread_has_crashed_twice_gets_eio, set_up, tear_down)
     assert_int_equal(fate_in_next_process(), FAILED);
 }
 
-static bool pauses_during(uint32_t opcode)
+static struct slot *start_request(uint32_t opcode)
 {
     struct slot *slot = NULL;
     request(opcode, 100);
     T_OK(slots_read(slots, &slot));
     assert_non_null(slot_start(slot));
+    return slot;
+}
+
+static bool pauses_during(uint32_t opcode)
+{
+    struct slot *slot = start_request(opcode);
     const bool paused = slots_pause(slots, clock_deadline(opcode == FUSE_SETLKW ? 20000 : 200));
     slots_resume(slots);
     slot_end(slot);
@@ -193,15 +199,89 @@ TEST_WITH(a_pause_waits_for_a_close_which_may_submit_a_job, set_up, tear_down)
 
 TEST_WITH(a_pause_does_not_wait_for_a_request_that_needs_further_ones, set_up, tear_down)
 {
-    struct slot *slot = NULL;
     start();
-    request(FUSE_FLUSH, 100);
-    T_OK(slots_read(slots, &slot));
-    assert_non_null(slot_start(slot));
+    struct slot *slot = start_request(FUSE_FLUSH);
     slot_park(true);
     assert_true(slots_pause(slots, clock_deadline(20000)));
     slots_resume(slots);
     slot_park(false);
+    assert_false(slots_pause(slots, clock_deadline(200)));
+    slot_end(slot);
+}
+
+TEST_WITH(a_pause_waits_for_a_parked_write_that_defers_it, set_up, tear_down)
+{
+    start();
+    struct slot *slot = start_request(FUSE_WRITE);
+    slot_defer_pause();
+    slot_park(true);
+    assert_false(slots_pause(slots, clock_deadline(200)));
+    slots_resume(slots);
+    slot_park(false);
+    slot_end(slot);
+    assert_true(slots_pause(slots, 0));
+}
+
+TEST_WITH(other_requests_start_while_a_pause_is_deferred, set_up, tear_down)
+{
+    start();
+    struct slot *slot = start_request(FUSE_WRITE);
+    slot_defer_pause();
+    assert_false(slots_pause(slots, 0));
+    slot_end(start_request(FUSE_READ));
+    slot_end(slot);
+}
+
+/* Starts a write that comes too late to defer a pause. `fn` runs when it begins to wait, and when it goes on. */
+static struct slot *hold_back_write(void (*fn)(void *ctx, bool on))
+{
+    start();
+    slots_on_park(slots, fn, NULL);
+    struct slot *slot = start_request(FUSE_WRITE);
+    assert_false(slots_pause(slots, 0));
+    slot_defer_pause();
+    return slot;
+}
+
+static void exit_if_paused(void *ctx UNUSED, bool on UNUSED)
+{
+    _exit(!slots_pause(slots, 0));
+}
+
+static void refuse_pause(void *ctx UNUSED, bool on)
+{
+    if (on)
+        slots_resume(slots);
+}
+
+static enum fate fate_of_held_write(void (*fn)(void *ctx, bool on))
+{
+    const pid_t pid = fork();
+    int status;
+    if (pid == 0) {
+        (void)hold_back_write(fn);
+        _exit(0);
+    }
+    assert_int_equal(waitpid(pid, &status, 0), pid);
+    assert_int_equal(status, 0);
+    return fate_in_next_process();
+}
+
+TEST_WITH(a_write_that_a_pause_holds_back_is_served_by_the_next_process, set_up, tear_down)
+{
+    assert_int_equal(fate_of_held_write(exit_if_paused), SERVED);
+}
+
+TEST_WITH(a_write_that_went_on_after_a_refused_pause_is_not_repeated, set_up, tear_down)
+{
+    assert_int_equal(fate_of_held_write(refuse_pause), FAILED);
+}
+
+TEST_WITH(a_write_that_went_on_after_a_refused_pause_defers_the_next, set_up, tear_down)
+{
+    struct slot *slot = hold_back_write(refuse_pause);
+    slots_on_park(slots, NULL, NULL);
+    slot_park(true);
     assert_false(slots_pause(slots, clock_deadline(200)));
     slot_end(slot);
 }
