@@ -5,7 +5,6 @@
 #include <fcntl.h>
 #include "fs/acl/acl.h"
 #include "fs/fuse/base/caller_privilege.h"
-#include "fs/fuse_attr.h"
 #include "fs/guest/protocol.h"
 #include "fs/saved/resume.h"
 
@@ -73,30 +72,32 @@ void relay_flag_truncation(struct fuse_in_header *h)
         setattr->valid |= FATTR_KILL_SUIDGID;
 }
 
-/* As fuse_setattr_decode, for any request. An ACL counts as the mode; the node ignores the mark for other extended
- * attributes. */
-static unsigned fields_set_by(const struct fuse_in_header *h, struct volume_attr *ret)
+/* The VOLUME_* fields that it sets, as far as they need the owner. An ACL counts as the mode; the node ignores the mark
+ * for other extended attributes. */
+static unsigned owned_fields_of(const struct fuse_in_header *h)
 {
-    if (h->opcode == FUSE_SETATTR)
-        return fuse_setattr_decode((const void *)(h + 1), ret);
-    *ret = (struct volume_attr){0};
-    return h->opcode == FUSE_SETXATTR || h->opcode == FUSE_REMOVEXATTR ? VOLUME_MODE : 0;
+    const struct fuse_setattr_in *in = (const void *)(h + 1);
+
+    if (h->opcode == FUSE_SETXATTR || h->opcode == FUSE_REMOVEXATTR)
+        return VOLUME_MODE;
+    if (h->opcode != FUSE_SETATTR || (in->valid & FATTR_SIZE))
+        return 0;
+    const unsigned atime = in->valid & FATTR_ATIME_NOW ? VOLUME_ATIME_NOW : VOLUME_ATIME,
+                   mtime = in->valid & FATTR_MTIME_NOW ? VOLUME_MTIME_NOW : VOLUME_MTIME;
+    return (in->valid & FATTR_MODE ? VOLUME_MODE : 0) | (in->valid & FATTR_UID ? VOLUME_UID : 0) |
+           (in->valid & FATTR_GID ? VOLUME_GID : 0) | (in->valid & FATTR_ATIME ? atime : 0) |
+           (in->valid & FATTR_MTIME ? mtime : 0);
 }
 
 bool relay_needs_owner_check(const struct fuse_in_header *h)
 {
-    struct volume_attr want;
-    const unsigned which = fields_set_by(h, &want);
-
-    return h->uid != 0 && which && !(which & VOLUME_SIZE);
+    return h->uid != 0 && owned_fields_of(h) != 0;
 }
 
 bool relay_may_act_as_owner(const struct fuse_in_header *h, struct bytes refusal)
 {
     struct caller_privilege process;
     const struct volume_caller who = {.uid = h->uid, .pid = h->pid, .source = &process.source};
-    struct volume_attr want;
-    const unsigned which = fields_set_by(h, &want);
     struct guest_owner owner;
 
     if (refusal.n != sizeof(struct fuse_out_header) + sizeof(owner))
@@ -104,5 +105,6 @@ bool relay_may_act_as_owner(const struct fuse_in_header *h, struct bytes refusal
     memcpy(&owner, refusal.p + sizeof(struct fuse_out_header), sizeof(owner));
     const struct volume_attr now = {.uid = owner.uid, .gid = owner.gid};
     caller_privilege_init(&process, (pid_t)h->pid, h->uid);
-    return caller_check_setattr(&now, &who, which, &want) != -EPERM;
+    /* The new values matter only to the owner. */
+    return caller_check_setattr(&now, &who, owned_fields_of(h), &now) != -EPERM;
 }
