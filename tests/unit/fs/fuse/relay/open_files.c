@@ -162,7 +162,8 @@ static void open_with(uint32_t stamp)
     T_OK(relay_files_create(NULL, NULL, NULL, NULL, &files));
     relay_files_opened(files, INO, O_WRONLY, stamp);
     node_size = OLD_SIZE;
-    kernel_size = full_drops = partial_drops = 0;
+    kernel_size = 0;
+    full_drops = partial_drops = 0;
     is_direct = true;
     read_page();
 }
