@@ -14,10 +14,6 @@
 #define ORDERS     256
 #define STAMPS_MAX (GUEST_STAMPS_MAX - 1) /* beside GUEST_BY_OTHERS */
 
-/* A WRITE that is shorter and does not end its call has at least 64 of the 1024 pieces of a writev(2). */
-#define SHORT_WRITE     (GUEST_IO_MAX / 2)
-#define SHORT_PARTS_MAX 16
-
 struct open_file {
     uint64_t ino;
     struct saved_count *opens;
@@ -29,8 +25,6 @@ struct open_file {
     bool is_sized;  /* the kernel's size is not older than the stamp either */
     bool has_pages; /* a request has filled one */
     bool mappable;  /* for writing: it has been open with O_RDWR */
-    unsigned short_parts;  /* so many more may belong to a call during which a page was read */
-    uint64_t write_end;    /* of the last direct WRITE */
     uint64_t doubted_ns;   /* when a request of this mount may last have left stale pages */
     uint64_t truncated_ns; /* when this mount's last truncation ended */
 };
@@ -224,34 +218,13 @@ static void record_growth(struct relay_files *f, const struct fuse_in_header *h)
         record_size(f, h->nodeid, fallocate->offset + fallocate->length, false);
 }
 
-static void note_page(struct relay_files *f, const struct fuse_in_header *h)
+static void note_page(struct relay_files *f, uint64_t ino)
 {
     pthread_mutex_lock(&f->lock);
-    struct open_file *file = g_hash_table_lookup(f->open, &h->nodeid);
+    struct open_file *file = g_hash_table_lookup(f->open, &ino);
     if (file)
         file->has_pages = true;
-    if (file && h->opcode == FUSE_READ)
-        file->short_parts = SHORT_PARTS_MAX + 1;
     pthread_mutex_unlock(&f->lock);
-}
-
-/* page_order takes a short WRITE for the end of its call, and so misses the stale pages of a writev(2) of many pieces.
- * True: this direct WRITE may have such pages. */
-static bool note_direct_write(struct relay_files *f, const struct fuse_in_header *h)
-{
-    const struct fuse_write_in *write = (const void *)(h + 1);
-    bool may = false;
-
-    pthread_mutex_lock(&f->lock);
-    struct open_file *file = g_hash_table_lookup(f->open, &h->nodeid);
-    if (file && file->short_parts > 0) {
-        may = write->offset == file->write_end;
-        file->short_parts -= write->size < SHORT_WRITE;
-    }
-    if (file)
-        file->write_end = write->offset + write->size;
-    pthread_mutex_unlock(&f->lock);
-    return may;
 }
 
 int relay_files_io_begin(struct relay_files *f, struct relay_io *io, struct fuse_in_header *h,
@@ -264,11 +237,10 @@ int relay_files_io_begin(struct relay_files *f, struct relay_io *io, struct fuse
     io->began_ns = clock_mono_ns();
     record_growth(f, h);
     io->writes = h->opcode == FUSE_WRITE && (write->write_flags & FUSE_WRITE_LOCKOWNER);
-    io->may_continue_call = io->writes && !(write->flags & O_APPEND) && note_direct_write(f, h);
     io->leaves_doubt =
         !is_direct && h->opcode == FUSE_WRITE && !writes_cached_pages(h->opcode, write);
     if (kernel_fills_cache(h) || (h->opcode == FUSE_WRITE && !io->writes))
-        note_page(f, h);
+        note_page(f, h->nodeid);
     io->eof = io->writes || kernel_fills_cache(h) ? ref_eof_page(f, h->nodeid, NULL) : NULL;
     if (io->eof && io->writes)
         eof_page_write_begin(io->eof, &io->range, write->offset, write->size);
@@ -302,7 +274,7 @@ void relay_files_io_end(struct relay_files *f, struct relay_io *io, const struct
     const int64_t done = kernel_bytes_done(h, answer);
     bool is_clean = !io->leaves_doubt && !is_failed_change(h, answer);
 
-    if (page_order_executed(f->page_order, &io->turn, done) || (io->may_continue_call && done > 0))
+    if (page_order_executed(f->page_order, &io->turn, done))
         is_clean &= drop_written_pages(f, h, done);
     if (shown.ino)
         is_clean &= before_size_is_shown(f, shown, io->began_ns);

@@ -47,7 +47,7 @@ struct relay_io {
     uint64_t began_ns;
     struct eof_page *eof;
     struct eof_io range;
-    bool writes, may_continue_call, leaves_doubt;
+    bool writes, leaves_doubt;
     struct page_turn turn;
 };
 /* Call these before any request goes to the node, and before the kernel gets the answer, which is empty if

@@ -2,6 +2,8 @@
 #include "fs/fuse/relay/page_order.h"
 
 #include <fcntl.h>
+#include <limits.h>
+#include <unistd.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/thread.h"
 #include "fs/fuse/relay/failover_impl.h"
@@ -11,9 +13,7 @@
 #define CANCEL_POLL_MS  50
 #define PAST_WRITES_MAX 1024
 #define PAST_BYTES_MAX  MIB(16)
-/* A smaller WRITE counts as the end of its call, or each small sequential write to a mapped file would cost a drop.
- * Only a writev(2) of over 256 short pieces has smaller parts. Its stale pages are patched all the same. */
-#define PART_MIN KIB(128)
+#define SHORT_WRITE     (GUEST_IO_MAX / 2) /* a WRITE of fewer bytes is *short* */
 
 struct span {
     uint64_t off, end; /* empty if end is 0 */
@@ -26,6 +26,7 @@ struct file_reads {
     struct span since_write; /* since the last direct WRITE */
     struct span since_run;   /* since the one before a run of WRITEs that may be one write(2) */
     uint64_t run_end;        /* where such a run would go on; UINT64_MAX: nowhere */
+    uint64_t short_writes;   /* since the last READ */
 };
 
 struct page_order {
@@ -83,6 +84,7 @@ static void record_read(struct page_order *o, uint64_t ino, uint64_t off, uint64
     }
     widen(&f->since_write, off, end);
     widen(&f->since_run, off, end);
+    f->short_writes = 0;
 }
 
 static bool may_have_stale_pages(struct page_order *o, const struct page_turn *write)
@@ -109,6 +111,17 @@ static void add_past_write(struct page_order *o, const struct page_turn *write)
         remove_past_write(o, o->past.head->data);
 }
 
+/* How many short WRITEs of one call another can follow. Each has used up the pages of a request for the pieces of a
+ * writev(2), and a piece wastes less than two pages. */
+static unsigned short_parts_max(void)
+{
+    const unsigned pieces_min = MAX(kernel_pages_max((size_t)getpagesize()) / 4u, 1);
+
+    return IOV_MAX / pieces_min;
+}
+
+/* Adjacent WRITEs may be parts of one call, until the call that met the last READ must have ended. Without that limit,
+ * each small sequential write to a mapped file would cost a drop. */
 static void record_write(struct page_order *o, const struct page_turn *write)
 {
     struct file_reads *f = g_hash_table_lookup(o->files, &write->ino);
@@ -116,7 +129,8 @@ static void record_write(struct page_order *o, const struct page_turn *write)
     if (!f)
         return;
     f->since_write = (struct span){0};
-    f->run_end = write->end - write->off >= PART_MIN ? write->end : UINT64_MAX;
+    f->short_writes += write->end - write->off < SHORT_WRITE;
+    f->run_end = f->short_writes <= short_parts_max() ? write->end : UINT64_MAX;
     if (write->written > 0)
         add_past_write(o, write);
 }

@@ -271,23 +271,6 @@ TEST_WITH(a_write_back_on_an_old_kernel_does_not, open_current, close_file)
     assert_int_equal(full_drops, 0);
 }
 
-TEST_WITH(the_second_short_part_of_a_call_drops_its_pages, open_current, close_file)
-{
-    write_byte(1, FUSE_WRITE_LOCKOWNER);
-    partial_drops = 0;
-    write_byte(2, FUSE_WRITE_LOCKOWNER);
-    assert_int_not_equal(partial_drops, 0);
-}
-
-TEST_WITH(a_long_run_of_short_writes_drops_nothing_in_the_end, open_current, close_file)
-{
-    for (uint64_t at = 0; at < 100; at++) {
-        partial_drops = 0;
-        write_byte(at, FUSE_WRITE_LOCKOWNER);
-    }
-    assert_int_equal(partial_drops, 0);
-}
-
 TEST_WITH(a_slow_drop_raises_the_size, open_file, close_file)
 {
     begin_slow_drop();

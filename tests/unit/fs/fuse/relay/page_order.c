@@ -3,19 +3,19 @@
 #include "fs/fuse/relay/page_order.h"
 
 #include <fcntl.h>
+#include <limits.h>
 #include <linux/fuse.h>
 #include <pthread.h>
 #include "cluster/client/client.h"
 #include "tests/lib/t.h"
 
-#define PAGE  ((uint64_t)PAGE_ORDER_UNIT)
-#define LARGE (32 * PAGE)
-#define INO   7
+#define PAGE ((uint64_t)PAGE_ORDER_UNIT)
+#define INO  7
 
 struct request {
     struct fuse_in_header h;
     struct fuse_write_in in;
-    uint8_t data[LARGE];
+    uint8_t data[2 * PAGE];
     struct page_turn turn;
 };
 
@@ -284,23 +284,44 @@ TEST_WITH(a_page_from_before_the_previous_write_is_left_to_the_kernel, set_up, t
     assert_false(serve(direct_write(PAGE, 1)));
 }
 
-/* Whether the last of three adjacent writes drops a page that was read before the first. */
-static bool drops_after_writes_of(uint32_t n)
+/* Whether a write drops a page that was read before `count` adjacent writes of n bytes, which end at that page. */
+static bool drops_after_writes(unsigned count, uint32_t n)
 {
-    (void)serve(page_read(2 * (uint64_t)n, PAGE));
-    (void)serve(direct_write(0, n));
-    (void)serve(direct_write(n, n));
-    return serve(direct_write(2 * (uint64_t)n, 1));
+    g_autofree struct fuse_in_header *h = g_malloc0(offsetof(struct request, data) + n);
+    struct fuse_write_in *in = (void *)(h + 1);
+    const uint64_t page = (uint64_t)count * n;
+    struct page_turn turn;
+
+    (void)serve(page_read(page, PAGE));
+    *h = (struct fuse_in_header){.opcode = FUSE_WRITE, .nodeid = INO};
+    for (uint64_t at = 0; at < page; at += n) {
+        *in = (struct fuse_write_in){.offset = at, .size = n, .write_flags = FUSE_WRITE_LOCKOWNER};
+        T_OK(page_order_begin(order, &turn, h, &fired));
+        assert_false(page_order_executed(order, &turn, n));
+        page_order_end(order, &turn);
+    }
+    return serve(direct_write(page, 1));
 }
 
 TEST_WITH(large_adjacent_writes_count_as_one_call, set_up, tear_down)
 {
-    assert_true(drops_after_writes_of(LARGE));
+    assert_true(drops_after_writes(20, GUEST_IO_MAX));
 }
 
-TEST_WITH(small_adjacent_writes_do_not, set_up, tear_down)
+TEST_WITH(so_do_the_short_parts_of_a_writev, set_up, tear_down)
 {
-    assert_false(drops_after_writes_of(PAGE));
+    assert_true(drops_after_writes(16, PAGE));
+}
+
+TEST_WITH(more_short_writes_than_a_call_can_have_do_not, set_up, tear_down)
+{
+    assert_false(drops_after_writes(IOV_MAX + 1, PAGE));
+}
+
+TEST_WITH(short_writes_before_the_read_are_not_counted, set_up, tear_down)
+{
+    (void)drops_after_writes(IOV_MAX + 1, PAGE);
+    assert_true(drops_after_writes(16, PAGE));
 }
 
 TEST_WITH(after_a_restart_any_page_may_be_stale, set_up, tear_down)
