@@ -10,7 +10,7 @@ await_level cluster
 mount_kind second
 
 cat >program.py <<'END'
-import contextlib, fcntl, os, signal, subprocess, sys, threading
+import contextlib, fcntl, os, signal, sqlite3, subprocess, sys, threading
 from mapped_locks import Mapped, byte_lock, create, in_child, ofd_lock
 
 kind, server = sys.argv[1], int(sys.argv[2])
@@ -43,6 +43,17 @@ def so_does_the_lock_of_a_removed_file():
     os.fchmod(files[0].fd, 0)
     os.unlink(f"{kind}/{kind}-removed")
     take_turns(*files)
+
+def sqlite_reads_each_commit_through_its_mapping():
+    both = [sqlite3.connect(f"{mount}/{kind}-db", isolation_level=None) for mount in (kind, "second")]
+    both[0].executescript("create table t(n); insert into t values(0)")
+    for db in both:
+        db.execute("pragma mmap_size = 1000000")
+    for n in range(10):
+        assert [db.execute("select n from t").fetchall() for db in both] == [[(n,)]] * 2, n
+        both[n % 2].execute("update t set n = n + 1")
+    for db in both:
+        db.close()
 
 def a_downgrade_shows_them_to_readers():
     here, there = pair("downgrade")
@@ -105,6 +116,7 @@ def they_are_still_owed_after_a_restart():
     assert (idle_there.count(), held_there.count()) == (ENOUGH_TO_DELEGATE, 2)
 
 for test in (every_kind_of_lock_guards_the_pages, so_do_the_bytes_that_sqlite_locks_in_its_index,
+             sqlite_reads_each_commit_through_its_mapping,
              so_does_the_lock_of_a_removed_file, a_downgrade_shows_them_to_readers, a_delegated_lock_leaves_with_them,
              so_it_does_after_the_exit_of_its_last_holder, threads_that_unlock_at_once_all_return,
              *[owed_pages_spare_the_next_holder_after_a_lost_session] * (kind == "plain"),
