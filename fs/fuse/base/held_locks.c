@@ -204,7 +204,9 @@ bool held_locks_may_guard_pages(const struct held_locks *all, const struct fuse_
 {
     const struct fuse_file_lock *want = &request_lock(h)->lk;
 
-    if (is_in_sqlite_database(want->start, want->end) || held_locks_is_sqlite_wal(all, h))
+    if (is_in_sqlite_database(want->start, want->end))
+        return want->type == F_RDLCK && want->end == SQLITE_DATABASE_LAST;
+    if (held_locks_is_sqlite_wal(all, h))
         return false;
     if (want->start < SQLITE_BRIEF_FIRST || want->end > SQLITE_LASTING)
         return true;

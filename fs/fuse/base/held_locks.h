@@ -67,8 +67,8 @@ uint64_t held_locks_oldest(const struct held_locks *all, uint64_t ino, uint64_t 
 /* Whether a request is for one of the brief locks that SQLite takes on the file NAME-shm in WAL mode, by an owner that
  * has SQLite's lasting lock on that file. */
 bool held_locks_is_sqlite_wal(const struct held_locks *all, const struct fuse_in_header *h);
-/* Whether a SETLK may be about a lock that guards mapped pages of its file. SQLite's are not: it changes no database
- * through a mapping, and only one mount can map its NAME-shm. */
+/* Whether a SETLK may be about a lock that guards mapped pages of its file. Of SQLite's only the read lock that begins a
+ * transaction is: it reads a database through a mapping but does not change it so, and only one mount can map its NAME-shm. */
 bool held_locks_may_guard_pages(const struct held_locks *all, const struct fuse_in_header *h);
 /* Whether a SETLK releases or downgrades a write lock of that kind. */
 bool held_locks_end_page_guard(const struct held_locks *all, const struct fuse_in_header *h);
