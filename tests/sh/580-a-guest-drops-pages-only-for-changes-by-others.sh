@@ -69,8 +69,8 @@ actions = {
     "append": lambda fd, mapping: os.write(appender, b"a"),
     "punch": lambda fd, mapping: mapping.madvise(mmap.MADV_REMOVE, 2 * PAGE, PAGE),
     "lock": lambda fd, mapping: (write_both_ways(fd, mapping), lock(fd)),
-    "stat": lambda fd, mapping: (write_both_ways(fd, mapping), os.stat("guest/stat")),
-    "open": lambda fd, mapping: (write_both_ways(fd, mapping), open("guest/open").close()),
+    "stat": lambda fd, mapping: os.stat("guest/stat"),
+    "open": lambda fd, mapping: open("guest/open").close(),
 }
 appender = os.open("guest/append", os.O_WRONLY | os.O_APPEND | os.O_CREAT)
 files = {}
@@ -105,7 +105,8 @@ import sys
 from pages import *
 
 fd, mapping = create("shared")
-for refresh in lambda: lock(fd), lambda: open("guest/shared").close(), lambda: await_byte(mapping, byte):
+for refresh in (lambda: lock(fd), lambda: os.fstat(fd), lambda: open("guest/shared").close(),
+                lambda: await_byte(mapping, byte)):
     byte = mapping[0] + 1
     write_both_ways(fd, mapping)
     change(f"{sys.argv[1]}/shared", byte)

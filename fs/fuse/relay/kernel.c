@@ -225,9 +225,6 @@ static int answer_init(int device, const struct fuse_in_header *h, bool checks,
     if (in->flags & FUSE_INIT_EXT)
         offered |= (uint64_t)in->flags2 << 32;
     uint64_t taken = offered & (WANTED | FUSE_INIT_EXT | (checks ? FUSE_POSIX_ACL : 0));
-    /* Then no read(2) depends on it, and it would drop pages for the mtime of the mount's own writes. */
-    if (taken & FUSE_DIRECT_IO_ALLOW_MMAP)
-        taken &= ~(uint64_t)FUSE_AUTO_INVAL_DATA;
     a.out = (struct fuse_init_out){.major = FUSE_KERNEL_VERSION,
                                    .minor = MIN(in->minor, FUSE_KERNEL_MINOR_VERSION),
                                    .max_readahead = MIN(in->max_readahead, readahead_kib * 1024),

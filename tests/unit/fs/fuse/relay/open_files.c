@@ -331,27 +331,6 @@ TEST_WITH(a_truncation_does_not_wait_forever_for_the_last_page, open_file, close
     assert_int_equal(kernel_size, NEW_SIZE);
 }
 
-static uint64_t flags_taken(uint32_t offered_flags2)
-{
-    const struct {
-        struct fuse_in_header h;
-        struct fuse_init_in in;
-    } m = {{.opcode = FUSE_INIT},
-           {.major = FUSE_KERNEL_VERSION, .minor = 45, .flags = ~0u, .flags2 = offered_flags2}};
-    const int sink = open("/dev/null", O_WRONLY | O_CLOEXEC);
-    uint64_t taken;
-
-    T_OK(kernel_greet(sink, &m.h, sizeof(m), true, 128, &taken));
-    (void)close(sink);
-    return taken;
-}
-
-TEST(a_new_mtime_drops_pages_only_where_reads_use_them)
-{
-    assert_true(flags_taken(0) & FUSE_AUTO_INVAL_DATA);
-    assert_false(flags_taken(~0u) & FUSE_AUTO_INVAL_DATA);
-}
-
 int main(int argc, char **argv)
 {
     const int device = open("/dev/null", O_WRONLY | O_CLOEXEC);
