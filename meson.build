@@ -3,9 +3,20 @@ project('raftfs', 'c', 'cpp',
   version: '0.8.0',
   license: 'Apache-2.0',
   meson_version: '>=1.0',
-  default_options: ['c_std=gnu17', 'warning_level=2', 'buildtype=debugoptimized', 'b_ndebug=false'])
+  default_options: ['warning_level=2', 'buildtype=debugoptimized', 'b_ndebug=false'])
 
 cc = meson.get_compiler('c')
+foreach language, standard : {'c': 'gnu23', 'cpp': 'c++23'}
+  compiler = meson.get_compiler(language)
+  if not compiler.version().version_compare(compiler.get_id() == 'clang' ? '>=22' : '>=16')
+    error('raftfs needs GCC 16 or Clang 22, but this is @0@ @1@. Name another in CC and CXX, with a new build directory.'.format(
+      compiler.get_id(), compiler.version()))
+  endif
+  # The options c_std and cpp_std of Debian 12's meson do not know these standards.
+  add_project_arguments('--std=' + standard, language: language)
+endforeach
+# With {0}, GCC would otherwise clear only a union's first member, and might send or store what is left in padding.
+add_project_arguments(cc.get_supported_arguments('-fzero-init-padding-bits=all'), language: ['c', 'cpp'])
 add_project_arguments('-D_GNU_SOURCE', '-D_FILE_OFFSET_BITS=64', language: 'c')
 # The GLib of the oldest supported system: newer ones neither deprecate its functions nor offer later ones.
 add_project_arguments('-DGLIB_VERSION_MIN_REQUIRED=GLIB_VERSION_2_74', '-DGLIB_VERSION_MAX_ALLOWED=GLIB_VERSION_2_74',
@@ -19,9 +30,9 @@ add_project_arguments(cc.get_supported_arguments(
   '-Wno-missing-field-initializers', '-Wno-unused-parameter'),
   language: 'c')
 
-# For the libraries with C++ files. RocksDB's headers need C++20 from 10.7 on. It may be built without RTTI, and we derive
-# from its classes.
-cpp_options = ['cpp_std=c++20', 'cpp_rtti=false']
+# For the libraries with C++ files. RocksDB may be built without RTTI, and we derive from its classes.
+cpp_options = ['cpp_rtti=false']
+cpp_strings = files('cluster/base/strings.cc')
 
 # The include root is the repository root, so every include names its layer.
 root = include_directories('.')

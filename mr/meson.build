@@ -26,7 +26,7 @@ mr_table_lib = static_library('mr_table',
   'table/advice.c', 'table/blank_lines.c', 'table/column_order.c', 'table/column_positions.c',
   'table/column_names.c', 'table/null_words.c',
   'table/fields.c', 'table/header.c', 'table/json_paths.c', 'table/reader.c', 'table/record_errors.c',
-  'table/empty_rows.c', 'table/records.c', 'table/json.cc',
+  'table/empty_rows.c', 'table/records.c', 'table/json.cc', cpp_strings,
   override_options: cpp_options,
   # Assertions of simdjson and of libstdc++, which newer meson turns on, would run for each token.
   cpp_args: ['-DSIMDJSON_THREADS_ENABLED=1', '-DNDEBUG', '-U_GLIBCXX_ASSERTIONS'],
