@@ -3,7 +3,7 @@
 
 #include <sys/sysmacros.h>
 
-_Static_assert(sizeof(struct statx_reply) == 288, "the size of struct fuse_statx_out");
+static_assert(sizeof(struct statx_reply) == 288, "the size of struct fuse_statx_out");
 
 static struct statx_timestamp timestamp(uint64_t sec, uint64_t nsec)
 {

@@ -5,7 +5,7 @@
 
 #define NS_PER_S UINT64_C(1000000000)
 
-_Static_assert(2 * SEARCH_LIMIT_MAX <= REMOVED_MATCHES_MAX, "both kinds fit an answer");
+static_assert(2 * SEARCH_LIMIT_MAX <= REMOVED_MATCHES_MAX, "both kinds fit an answer");
 
 struct match {
     struct removed_match is; /* points to what follows */

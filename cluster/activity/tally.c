@@ -3,7 +3,7 @@
 
 #define BYTES_PER_CALL 65536.0 /* A block costs the cluster about as much as a call. */
 
-_Static_assert(2 * TALLY_REPORTED + 1 <= ACTIVITY_ROWS_MAX, "all rows fit a report");
+static_assert(2 * TALLY_REPORTED + 1 <= ACTIVITY_ROWS_MAX, "all rows fit a report");
 
 struct entry {
     struct activity_row row; /* command.p is not set, because entries move */

@@ -15,8 +15,8 @@
 #define COPY              (UINT32_MAX - 1)
 #define LOST              (UINT32_MAX - 2)
 
-_Static_assert(SECTION_FULL + KEY_MAX + VALUE_MAX + 14 < SECTION_BYTES_MAX,
-               "a section holds a row more");
+static_assert(SECTION_FULL + KEY_MAX + VALUE_MAX + 14 < SECTION_BYTES_MAX,
+              "a section holds a row more");
 
 struct section {
     char kind;

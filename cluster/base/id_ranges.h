@@ -2,7 +2,6 @@
 /* id_ranges.h - the user or group IDs that a workstation's certificate names. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define ID_RANGES_MAX 8

@@ -11,7 +11,7 @@
 
 #define DAYS(n) (UINT64_C(86400) * (n))
 
-_Static_assert(SETTING_TEXT_MAX >= DURATION_TEXT_MAX, "a duration fits");
+static_assert(SETTING_TEXT_MAX >= DURATION_TEXT_MAX, "a duration fits");
 
 enum kind { POLICY, ACCESS, DURATION, RATE };
 

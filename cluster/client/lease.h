@@ -3,7 +3,6 @@
  * a request. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct client;

@@ -7,7 +7,7 @@
 /* The node cuts off a client for which 32 MiB lie queued (CONN_OUT_BYTES_MAX). */
 #define ANSWERS_MAX MIB(24)
 
-_Static_assert(ANSWERS_MAX + FRAME_BODY_MAX < CONN_OUT_BYTES_MAX, "the node can queue all answers");
+static_assert(ANSWERS_MAX + FRAME_BODY_MAX < CONN_OUT_BYTES_MAX, "the node can queue all answers");
 
 struct conn {
     struct wire *dialing; /* until the hellos are exchanged; then the mux has it */

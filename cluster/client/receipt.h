@@ -30,4 +30,4 @@ struct batch_receipts {
     uint64_t done, sent; /* the last that has succeeded; the last that was sent, */
     struct receipt last; /* with this result */
 };
-_Static_assert(sizeof(struct batch_receipts) == 48, "the format is fixed");
+static_assert(sizeof(struct batch_receipts) == 48, "the format is fixed");

@@ -21,8 +21,8 @@
 #define REFERENCE_SIZE     (4 + BODY_NAME)
 #define VERSION_LOST       0 /* of an old value that was given up (lost_inline.h) */
 
-_Static_assert(TABLE_BODY == STORE_EDITABLE_TAG && 3 + BODY_NAME == STORE_EDITABLE_SIZE,
-               "the store can edit bodies");
+static_assert(TABLE_BODY == STORE_EDITABLE_TAG && 3 + BODY_NAME == STORE_EDITABLE_SIZE,
+              "the store can edit bodies");
 
 struct value {
     uint64_t version;

@@ -13,7 +13,7 @@
 #define NAMED    (ACL_USER | ACL_GROUP)
 #define REQUIRED (ACL_USER_OBJ | ACL_GROUP_OBJ | ACL_OTHER)
 
-_Static_assert(ACL_ENTRIES_MAX <= UINT8_MAX, "one byte counts the entries of a default ACL");
+static_assert(ACL_ENTRIES_MAX <= UINT8_MAX, "one byte counts the entries of a default ACL");
 
 /* --- formats ---------------------------------------------------------------------------------- */
 

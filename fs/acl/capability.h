@@ -15,7 +15,6 @@
 #pragma once
 
 #include <linux/capability.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct volume_caller;

@@ -132,7 +132,7 @@ static const struct {
     [FLUSH_WRITE] = {SLOT_HELD, COMPLETE_IF_WRITTEN},
     [FLUSH_REWRITE] = {SLOT_HELD, COMPLETE_IF_WRITTEN},
 };
-_Static_assert(ARRAY_LEN(policies) == FLUSH_REASONS, "each reason has a policy");
+static_assert(ARRAY_LEN(policies) == FLUSH_REASONS, "each reason has a policy");
 
 static int flush_claimed(struct vnode *vn, enum contents contents)
 {

@@ -4,7 +4,7 @@
 #include "fs/data/data_impl.h"
 
 #define OVERWRITE_BLOCKS (OVERWRITE_BYTES / FS_BLOCK)
-_Static_assert(OVERWRITE_BLOCKS <= TXN_WRITES_MAX, "one transaction shrinks them all");
+static_assert(OVERWRITE_BLOCKS <= TXN_WRITES_MAX, "one transaction shrinks them all");
 
 struct overwrite {
     struct volume *v;

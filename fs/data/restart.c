@@ -46,7 +46,7 @@ void vnode_save_rollback(struct vnode *vn)
                                .holder = now->saved.row.ino,
                                .session = now->saved.session,
                                .since_ns = now->saved.since_ns};
-    _Static_assert(sizeof(r.row) == INODE_SIZE, "it is an inode without its tail");
+    static_assert(sizeof(r.row) == INODE_SIZE, "it is an inode without its tail");
     inode_encode(&now->saved.row, r.row);
     vn->rollback_record = saved_add(vn->v->saved, SAVED_ROLLBACK, &r, sizeof(r));
 }

@@ -10,7 +10,7 @@
 #define SEND_MS  3000
 #define FLUSH_MS 1000
 
-_Static_assert(CALLER_NO_ID == ACTIVITY_NO_UID, "an unknown user is passed on as it is");
+static_assert(CALLER_NO_ID == ACTIVITY_NO_UID, "an unknown user is passed on as it is");
 
 struct reporter {
     struct client *client;

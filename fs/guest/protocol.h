@@ -156,7 +156,7 @@ struct guest_open_out {
     uint32_t open_flags;
     uint32_t stamp; /* as after GUEST_BY_OTHERS; 0 from a node of 0.7.0 */
 };
-_Static_assert(sizeof(struct guest_open_out) == sizeof(struct fuse_open_out), "guest_open_out");
+static_assert(sizeof(struct guest_open_out) == sizeof(struct fuse_open_out), "guest_open_out");
 
 /* Its reply ends with a guest_open_out. */
 static inline bool guest_opens_file(uint32_t opcode)

@@ -10,7 +10,7 @@
 #define FIXED(member) sizeof(((union op_args *)NULL)->member)
 #define KINDS         64
 
-_Static_assert(sizeof(union op_args) <= UINT8_MAX, "op_kind.fixed");
+static_assert(sizeof(union op_args) <= UINT8_MAX, "op_kind.fixed");
 
 static const struct op_kind kinds[KINDS] = {
     [FUSE_LOOKUP] = {0, "n", false, 0, op_lookup},

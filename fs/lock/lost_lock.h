@@ -2,7 +2,6 @@
 /* lost_lock.h - a write lock that a mount has lost, as each kind of mount reports it to fuse/base/lock_fence.h. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct lost_lock {

@@ -12,7 +12,7 @@
 
 /* Inodes per transaction: each takes three compares, or three reads. */
 #define REAP_MAX (TXN_READS_MAX / 3)
-_Static_assert(TXN_COMPARES_MAX >= TXN_READS_MAX, "a transaction takes as many compares");
+static_assert(TXN_COMPARES_MAX >= TXN_READS_MAX, "a transaction takes as many compares");
 #define REAP_MS 1000
 /* The most shards that one transaction may write. */
 #define SHARDS_WRITTEN 16

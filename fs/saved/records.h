@@ -345,5 +345,5 @@ struct saved_count {
 };
 
 #define SAVED_KIND_CHECK(kind, type, size)                                                         \
-    _Static_assert(sizeof(struct type) == (size), "the format of " #kind " is fixed");
+    static_assert(sizeof(struct type) == (size), "the format of " #kind " is fixed");
 SAVED_KINDS(SAVED_KIND_CHECK)

@@ -22,7 +22,7 @@ struct rename_attempt {
     uint8_t noted; /* the mount's node IDs have followed the rename */
     uint8_t padding[7];
 };
-_Static_assert(sizeof(struct rename_attempt) == 64, "the format is fixed");
+static_assert(sizeof(struct rename_attempt) == 64, "the format is fixed");
 
 static inline bool rename_attempt_may_have_effect(const struct rename_attempt *a)
 {

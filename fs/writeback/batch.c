@@ -11,8 +11,8 @@
  * arena. */
 #define MEMORY_MAX (BATCH_BYTES_MAX + KIB(512))
 
-_Static_assert(BATCH_BYTES_MAX + KIB(64) < TXN_BYTES_MAX, "a batch fits a transaction");
-_Static_assert(BATCH_SHARDS_MAX <= TXN_COMPARES_MAX, "each shard can have a fence");
+static_assert(BATCH_BYTES_MAX + KIB(64) < TXN_BYTES_MAX, "a batch fits a transaction");
+static_assert(BATCH_SHARDS_MAX <= TXN_COMPARES_MAX, "each shard can have a fence");
 
 struct totals {
     size_t writes, patches, bytes;

@@ -4,7 +4,7 @@
 
 #define BULK_BLOCK (MIB(1) / FS_BLOCK)
 
-_Static_assert(FS_BLOCK <= BATCH_PATCHED_MAX, "blocks are the longest values that are patched");
+static_assert(FS_BLOCK <= BATCH_PATCHED_MAX, "blocks are the longest values that are patched");
 
 static uint8_t tag_of(struct bytes key)
 {

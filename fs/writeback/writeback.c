@@ -164,7 +164,7 @@ const char *direct_reason_name(enum direct_reason reason)
         [DIRECT_SHARED] = "shared",   [DIRECT_SPARSE] = "sparse", [DIRECT_REFUSED] = "refused",
         [DIRECT_UNKNOWN] = "unknown", [DIRECT_BUSY] = "busy",     [DIRECT_JOBS] = "jobs",
     };
-    _Static_assert(ARRAY_LEN(names) == DIRECT_REASONS, "each reason has a name");
+    static_assert(ARRAY_LEN(names) == DIRECT_REASONS, "each reason has a name");
     return names[reason];
 }
 

@@ -3,7 +3,6 @@
 #pragma once
 
 #include <limits.h>
-#include <stdbool.h>
 
 #define LAST_COLUMN_UNKNOWN UINT_MAX
 

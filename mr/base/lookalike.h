@@ -7,7 +7,6 @@
 #pragma once
 
 #include <glib.h>
-#include <stdbool.h>
 
 /* The first invisible character, or 0. One between two others beyond ASCII does not count, because
  * Persian, Japanese and emoji need that. Nor does one that follows a `[`, as in a pattern. */

@@ -2,7 +2,6 @@
 /* path_within.h - compares absolute paths that have no "." or "..", and no needless slash. Pure. */
 #pragma once
 
-#include <stdbool.h>
 #include <string.h>
 
 /* Is `path` that directory, or below it? */

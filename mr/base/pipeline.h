@@ -7,8 +7,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 /* sh reports only the status of a pipeline's last command. Returns an equivalent script that exits
  * with 126 or 127 if an earlier command does, because it is missing or not executable, and with 137 if
  * one crashes or is killed. For `pipefail: no`; the default is mr/task/process/pipe_guard.h. g_free. */

@@ -9,7 +9,6 @@
 #pragma once
 
 #include <glib.h>
-#include <stdbool.h>
 
 /* The exit codes with which a command answers a question, and does not report a failure. */
 enum shell_answers {

@@ -14,8 +14,8 @@
 #define EXCERPT_BYTES 100
 #define UTF8_GROWTH   4 /* bytes of UTF-8 for one of any encoding, at most */
 
-_Static_assert(PADDING > DELIMITERS_BLOCK && PADDING > JSON_PADDING && PADDING > ROW_PADDING,
-               "padding");
+static_assert(PADDING > DELIMITERS_BLOCK && PADDING > JSON_PADDING && PADDING > ROW_PADDING,
+              "padding");
 
 /* --- errors ----------------------------------------------------------------------------------- */
 

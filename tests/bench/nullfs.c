@@ -15,7 +15,6 @@
 #include <errno.h>
 #include <fuse_lowlevel.h>
 #include <glib.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 

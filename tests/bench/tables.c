@@ -8,7 +8,6 @@
  * There is a customer for each 4000 bytes of sales, so customers.csv is much smaller than MEGABYTES.
  * orders.csv and payments.csv have that size together.
  */
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>

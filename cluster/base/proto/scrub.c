@@ -2,11 +2,11 @@
 #include "cluster/base/proto/scrub.h"
 
 #define ISSUE_BYTES 11 /* as encoded; the other fields of either record take less than 96 */
-_Static_assert(96 + SCRUB_DONE_BYTES + SCRUB_CURSOR_MAX + SCRUB_GROUP_ISSUES_MAX * ISSUE_BYTES <=
-                   RECORD_VALUE_MAX,
-               "a group's progress fits a record");
-_Static_assert(96 + SCRUB_STATE_ISSUES_MAX * ISSUE_BYTES <= RECORD_VALUE_MAX,
-               "the state fits a record");
+static_assert(96 + SCRUB_DONE_BYTES + SCRUB_CURSOR_MAX + SCRUB_GROUP_ISSUES_MAX * ISSUE_BYTES <=
+                  RECORD_VALUE_MAX,
+              "a group's progress fits a record");
+static_assert(96 + SCRUB_STATE_ISSUES_MAX * ISSUE_BYTES <= RECORD_VALUE_MAX,
+              "the state fits a record");
 
 bool scrub_progress_decode(const struct kv_record *r, uint64_t pass, struct arena *a,
                            struct msg_scrub_progress *ret)

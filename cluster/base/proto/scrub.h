@@ -42,7 +42,7 @@
 #define SCRUB_GROUP_ISSUES_MAX NODES_MAX
 #define SCRUB_STATE_ISSUES_MAX (2 * NODES_MAX)
 
-_Static_assert(SHARDS_MAX <= SCRUB_UNIT_OWN, "a shard's number is a unit");
+static_assert(SHARDS_MAX <= SCRUB_UNIT_OWN, "a shard's number is a unit");
 
 /*
  * An issue (struct scrub_issue) is about one replica. absent: it missed a part of the pass, so it is

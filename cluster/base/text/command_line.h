@@ -9,7 +9,6 @@
 #pragma once
 
 #include <glib.h>
-#include <stdbool.h>
 
 /* g_option_context_parse, with --help in UTF-8. GLib would print "[OPTION?]" in the C locale. */
 bool command_line_parse(GOptionContext *context, int *argc, char ***argv, GError **error);

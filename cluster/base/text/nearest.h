@@ -8,8 +8,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 /* One of the names, which end with NULL; the first of several that are equally near; NULL if none
  * is near. */
 const char *nearest_name(const char *word, const char *const names[]);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/base/text/size.h"
 
+#include <stdckdint.h>
 #include "cluster/base/err.h"
 
 /* 0 if it is no unit. A small b is refused, because it may mean bits. */
@@ -26,8 +27,7 @@ int size_parse(struct bytes text, uint64_t max, uint64_t *ret)
     bool overflow = false;
     size_t at = 0;
     for (; at < text.n && g_ascii_isdigit(text.p[at]); at++)
-        overflow |=
-            __builtin_mul_overflow(n, 10, &n) || __builtin_add_overflow(n, text.p[at] - '0', &n);
+        overflow |= ckd_mul(&n, n, 10) || ckd_add(&n, n, text.p[at] - '0');
     const uint64_t factor = at > 0 ? factor_of(bytes_of(text.p + at, text.n - at)) : 0;
     if (factor == 0)
         return -ERR_INVALID;

@@ -71,8 +71,8 @@ struct lives {
     uint64_t saving_life; /* 0: there is none */
 };
 
-_Static_assert(MAGIC_LEN + 21 + OWN_MAX * 16 + HEARD_MAX * 28 + (GROUPS_MAX + 1) * 32 <= FILE_MAX,
-               "the file can be read");
+static_assert(MAGIC_LEN + 21 + OWN_MAX * 16 + HEARD_MAX * 28 + (GROUPS_MAX + 1) * 32 <= FILE_MAX,
+              "the file can be read");
 
 static struct life *present(struct lives *l)
 {

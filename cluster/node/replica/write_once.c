@@ -10,7 +10,7 @@
 #define LEADER_WAIT_MS   200
 #define FOLLOWER_WAIT_MS 2000
 
-_Static_assert(WAL_PAGE == PAGE_BYTES, "a side file is a page file");
+static_assert(WAL_PAGE == PAGE_BYTES, "a side file is a page file");
 
 /* An entry with ranges that is not applied yet. */
 struct large_entry {

@@ -10,7 +10,7 @@
 /* So many wait in one group at once; beyond that they are BUSY. */
 #define CHANGES_WAITING_MAX 4096
 
-_Static_assert(DELEGATION_KEY == CALLBACK_UNIT, "a delegation covers whole units");
+static_assert(DELEGATION_KEY == CALLBACK_UNIT, "a delegation covers whole units");
 
 struct bytes invalidate_unit(struct bytes lo, struct bytes hi)
 {

@@ -13,7 +13,7 @@
 /* A read is answered before its client would send it again. */
 #define QUEUE_MS 2000
 
-_Static_assert(TURN_REST_MAX_MS < QUEUE_MS, "a read outlasts its client's usual rest");
+static_assert(TURN_REST_MAX_MS < QUEUE_MS, "a read outlasts its client's usual rest");
 
 enum row_state {
     ROW_FREE,     /* writes pass; the clients of any queued reads are resting */

@@ -12,7 +12,6 @@
 #pragma once
 
 #include <glib.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #define TURN_MIN_MS            200

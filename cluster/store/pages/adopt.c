@@ -32,7 +32,7 @@ struct local_place {
 struct value_page {
     uint8_t key[STORE_EDITABLE_SIZE], number;
 };
-_Static_assert(VALUE_PAGES_MAX <= UINT8_MAX + 1, "the number of a page is a byte");
+static_assert(VALUE_PAGES_MAX <= UINT8_MAX + 1, "the number of a page is a byte");
 
 struct spare_page {
     uint8_t checksum[8];

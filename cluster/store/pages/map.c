@@ -3,7 +3,7 @@
 
 #include <isa-l/crc64.h>
 
-_Static_assert(VALUE_PAGES_MAX <= 256, "a byte holds the number of a page");
+static_assert(VALUE_PAGES_MAX <= 256, "a byte holds the number of a page");
 
 uint64_t page_checksum(const uint8_t *contents)
 {

@@ -9,7 +9,6 @@
 #pragma once
 
 #include <rocksdb/c.h>
-#include <stdbool.h>
 
 #ifdef __cplusplus
 extern "C" {

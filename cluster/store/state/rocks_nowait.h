@@ -13,7 +13,6 @@
 #pragma once
 
 #include <rocksdb/c.h>
-#include <stdbool.h>
 
 #ifdef __cplusplus
 extern "C" {

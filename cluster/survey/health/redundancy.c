@@ -139,7 +139,7 @@ static bool is_majority(const struct replica_view *all, unsigned n, uint64_t set
     return true;
 }
 
-_Static_assert(NODES_MAX <= 64, "a set of members is a uint64_t");
+static_assert(NODES_MAX <= 64, "a set of members is a uint64_t");
 
 bool redundancy_serves(const struct status_groups *g, const struct group_view *v)
 {

@@ -10,7 +10,6 @@
 #include <fcntl.h>
 #include <glib.h>
 #include <linux/fuse.h>
-#include <stdbool.h>
 
 static inline bool request_is_setlk(const struct fuse_in_header *h)
 {

@@ -8,7 +8,6 @@
 #pragma once
 
 #include <linux/fuse.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

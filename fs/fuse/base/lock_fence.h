@@ -23,7 +23,6 @@
 #include <fcntl.h>
 #include <linux/fuse.h>
 #include <signal.h>
-#include <stdbool.h>
 #include "fs/lock/lost_lock.h"
 #include "fs/saved/records.h"
 

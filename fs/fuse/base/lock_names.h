@@ -9,7 +9,6 @@
 
 #include <glib.h>
 #include <linux/fuse.h>
-#include <stdbool.h>
 
 #define LOCK_NAMES_MAX 16384
 

@@ -3,7 +3,6 @@
 #pragma once
 
 #include <glib.h>
-#include <stdbool.h>
 
 /* cgroups: the text of /proc/PID/cgroup. systemd tracks units in the hierarchy name=systemd of version 1, in the
  * nameless one of version 2, or in both. */

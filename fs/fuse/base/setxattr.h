@@ -3,7 +3,6 @@
 #pragma once
 
 #include <linux/fuse.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

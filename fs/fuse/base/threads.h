@@ -8,7 +8,6 @@
 #pragma once
 
 #include <limits.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct thread_lookup { /* a successful LOOKUP; ino 0: none */

@@ -13,7 +13,6 @@
 #pragma once
 
 #include <glib.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include "cluster/base/defs.h"
 

@@ -2,7 +2,6 @@
 #include "fs/fuse/kcache/node_names.h"
 
 #include <glib.h>
-#include <stdbool.h>
 #include <string.h>
 #include "fs/schema/schema.h"
 

@@ -16,7 +16,7 @@
 /* A change is found in one round and invalidated in the third at the latest. */
 #define ROUND_NS    UINT64_C(200000000)
 #define THREADS_MAX 32
-_Static_assert(ROUND_NS > KERNEL_DELAY_NS, "a reply of the previous round was applied");
+static_assert(ROUND_NS > KERNEL_DELAY_NS, "a reply of the previous round was applied");
 
 /* --- invalidations ---------------------------------------------------------------------------- */
 

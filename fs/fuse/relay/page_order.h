@@ -17,7 +17,6 @@
 #pragma once
 
 #include <glib.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include "cluster/base/defs.h"
 #include "fs/guest/protocol.h"

@@ -11,7 +11,7 @@
 
 #define POLL_MS 2000
 
-_Static_assert(RELAY_HEAD <= SLOT_HEADROOM, "a request is sent from its slot");
+static_assert(RELAY_HEAD <= SLOT_HEADROOM, "a request is sent from its slot");
 
 int relay_greet(struct fuse_session *session, bool checks, unsigned readahead_kib,
                 uint64_t *ret_features, struct errmsg *msg)

@@ -13,7 +13,7 @@
 #define PROGRESS_PERIOD_NS  UINT64_C(4000000000)
 #define PROGRESS_TIMEOUT_MS 1000
 
-_Static_assert(WORKERS_MAX <= GUEST_PROGRESS_MAX, "one request covers all flushes");
+static_assert(WORKERS_MAX <= GUEST_PROGRESS_MAX, "one request covers all flushes");
 
 /* --- aborting requests; the pool's lock is held --- */
 

@@ -11,8 +11,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #define GUARD_NAME "raftfs-guard" /* it is this program, started under this name */
 int guard_main(void);
 

@@ -3,7 +3,6 @@
 #pragma once
 
 #include <glib.h>
-#include <stdbool.h>
 
 enum wanted_from {
     WANTED_BY_COMMAND, /* it names the path */

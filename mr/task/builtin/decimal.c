@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mr/task/builtin/decimal.h"
+#include <stdckdint.h>
 
 #define TEN_19       UINT64_C(10000000000000000000)
 #define LIMIT        ((__int128)TEN_19 * TEN_19) /* the first whole number with too many digits */
@@ -124,9 +125,8 @@ int decimal_add(struct decimal *to, struct decimal d)
 {
     struct decimal sum = *to;
     unsigned places = MAX(sum.places, d.places);
-    if (!widen(&sum, places) || !widen(&d, places) ||
-        __builtin_add_overflow(sum.digits, d.digits, &sum.digits) || sum.digits >= LIMIT ||
-        sum.digits <= -LIMIT)
+    if (!widen(&sum, places) || !widen(&d, places) || ckd_add(&sum.digits, sum.digits, d.digits) ||
+        sum.digits >= LIMIT || sum.digits <= -LIMIT)
         return -ERR_TOO_BIG;
     *to = sum;
     return 0;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mr/task/builtin/partial.h"
 
+#include <stdckdint.h>
 #include "mr/task/builtin/big_decimal.h"
 #include "mr/task/builtin/cell.h"
 #include "mr/task/builtin/small_decimal.h"
@@ -87,7 +88,7 @@ static void add_cells(struct enc *e, struct cell *a, const struct cell *b, bool 
 static bool add_integers(struct bytes a, struct bytes b, int64_t *ret)
 {
     return a.n == AGGREGATE_INTEGER_BYTES && b.n == AGGREGATE_INTEGER_BYTES &&
-           !__builtin_add_overflow((int64_t)get_le64(a.p), (int64_t)get_le64(b.p), ret);
+           !ckd_add(ret, (int64_t)get_le64(a.p), (int64_t)get_le64(b.p));
 }
 
 int partial_add(struct bytes a, struct bytes b, struct enc *ret)

@@ -52,7 +52,7 @@ static int add_row(struct row_output *o, struct bytes key, struct values values,
 
 static int add_up(struct row_output *o, const struct rows *rows, struct errmsg *msg)
 {
-    _Static_assert(ROWS_MAX <= COMBINE_BATCH, "rows fit into one batch");
+    static_assert(ROWS_MAX <= COMBINE_BATCH, "rows fit into one batch");
     const struct spec *s = o->spec;
     unsigned values = s->reduce.builtin == BUILTIN_COUNT ? 0 : rows->width - rows->keys;
     struct bytes keys[ROWS_MAX];

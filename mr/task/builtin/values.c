@@ -253,7 +253,7 @@ static void prepare_rows(const struct value_reader *v, const struct rows *rows, 
 
 void values_add_rows(struct value_reader *v, const struct rows *rows, uint8_t **partials)
 {
-    _Static_assert(ROWS_MAX < SMALL_ADDITIONS, "no sum of a batch overflows");
+    static_assert(ROWS_MAX < SMALL_ADDITIONS, "no sum of a batch overflows");
     const unsigned values = rows->width - rows->keys;
     size_t at = 0;
     ASSERT(!v->comma);

@@ -54,7 +54,7 @@ static bool follows_headers(void *ctx)
     return map_table_follows_headers(t->input->t->spec);
 }
 
-_Static_assert(TABLE_NO_OFFSET == PLACE_UNKNOWN, "offsets pass between the two unchanged");
+static_assert(TABLE_NO_OFFSET == PLACE_UNKNOWN, "offsets pass between the two unchanged");
 
 /* --- reading ---------------------------------------------------------------------------------- */
 

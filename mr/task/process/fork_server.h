@@ -8,8 +8,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 /* Returns true in each forked task, with its arguments, environment and descriptors. Returns
  * false in the server once the worker is gone. */
 bool fork_server_run(int *ret_argc, char ***ret_argv);

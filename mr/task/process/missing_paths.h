@@ -3,7 +3,6 @@
 #pragma once
 
 #include <glib.h>
-#include <stdbool.h>
 
 /* Those that the command names, unless they are side inputs. With `search_path`, also the targets of the links and the
  * interpreters of the scripts that it names. At most `max`; g_ptr_array_unref. */

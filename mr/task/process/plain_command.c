@@ -2,7 +2,6 @@
 #include "mr/task/process/plain_command.h"
 
 #include <glib.h>
-#include <stdbool.h>
 #include <string.h>
 #include <unistd.h>
 

@@ -10,6 +10,7 @@
 #pragma once
 
 #include <endian.h>
+#include <stdckdint.h>
 #include "mr/base/hash.h"
 
 #define SHORT_KEY_MAX 15
@@ -108,14 +109,13 @@ static inline NODISCARD bool short_sums_average(struct short_sums *s, const stru
 {
     struct short_sum *x = short_sums_find(s, k);
     int64_t sum;
-    if (__builtin_mul_overflow(n, SHORT_COUNT, &n))
+    if (ckd_mul(&n, n, SHORT_COUNT))
         return false;
     if (!short_sum_is(x)) {
         short_sums_put(s, k, n + 1);
         return true;
     }
-    if ((uint64_t)x->sum % SHORT_COUNT == SHORT_COUNT - 1 ||
-        __builtin_add_overflow(x->sum, n + 1, &sum))
+    if ((uint64_t)x->sum % SHORT_COUNT == SHORT_COUNT - 1 || ckd_add(&sum, x->sum, n + 1))
         return false;
     x->sum = sum;
     return true;
@@ -131,7 +131,7 @@ static inline NODISCARD bool short_sums_add(struct short_sums *s, const struct s
         short_sums_put(s, k, n);
         return true;
     }
-    if (__builtin_add_overflow(x->sum, n, &sum))
+    if (ckd_add(&sum, x->sum, n))
         return false;
     x->sum = sum;
     return true;

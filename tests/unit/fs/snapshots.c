@@ -241,7 +241,7 @@ TEST(a_walk_of_a_snapshot_needs_no_more_requests_than_a_live_one_and_the_second_
 TEST(the_caches_of_all_snapshots_share_one_limit)
 {
     enum { LINKS = 400, SNAPSHOTS = 48 };
-    _Static_assert((size_t)LINKS * SNAPSHOTS * FS_SYMLINK_MAX > SNAPSHOT_CACHE_BYTES, "too small");
+    static_assert((size_t)LINKS * SNAPSHOTS * FS_SYMLINK_MAX > SNAPSHOT_CACHE_BYTES, "too small");
     struct pair p = pair_begin();
     g_autofree char *target = g_strnfill(FS_SYMLINK_MAX, 'x');
     fs_ino dir = full_directory(p.a.v, LINKS, target);

@@ -16,8 +16,8 @@
     " echo $MR_INPUT >$MR_OUT/$f; done\n"
 #define BULK 40
 
-_Static_assert(LINK_BATCH_MAX < VERSIONS_MAX && 2 + 3 * LINK_BATCH_MAX <= TXN_COMPARES_MAX,
-               "a batch of links fits one transaction, wherever its files are");
+static_assert(LINK_BATCH_MAX < VERSIONS_MAX && 2 + 3 * LINK_BATCH_MAX <= TXN_COMPARES_MAX,
+              "a batch of links fits one transaction, wherever its files are");
 
 enum place { LINKED, COPIED, CLOSED, PLACES };
 static const char *const results[] = {"/jobs/x/out", "/www/res"};
