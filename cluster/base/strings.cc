@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * strings.cc - defines the members of std::string in the program.
+ * strings.cc - defines the one function that the compiler's headers expect in a libstdc++ newer than Debian 12's.
  *
- * The compiler's headers expect one of them in a libstdc++ that is newer than Debian 12's. The package and the archive
- * run with Debian's, as RocksDB does.
+ * The package and the archive run with Debian's, as RocksDB does. Instantiating the whole class would need another.
  */
 #include <string>
 
-template class std::basic_string<char>;
+#if defined(__GLIBCXX__) && _GLIBCXX_RELEASE >= 13 /* Clang may use older headers */
+template void std::string::_M_replace_cold(char *, size_type, const char *, size_type, size_type);
+#endif
