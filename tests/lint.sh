@@ -51,18 +51,18 @@ new_lines() { # FILE:LINE for each
 }
 
 # Prints FILE and its linter's command: clang-tidy if it has new lines, else clang, for its headers may have changed.
-# The analyzer looks at no tests: they run anyway, under sanitizers.
+# The analyzer looks at no tests: they run anyway, under sanitizers. Clang rejects GCC's flag about padding.
 c_commands() {
     sed -n 's/\(\.cc\?\):.*/\1/p' "$work/new" | uniq >"$work/changed"
     jq -r --rawfile changed "$work/changed" --argjson all "$([ "$since" = $first_release ] && echo true || echo false)" '
         ($changed | split("\n") | map({key: ., value: true}) | from_entries) as $changed | unique_by(.file)[] |
         (.file | sub("^(\\.\\./)*"; "")) as $file |
-        (.command | sub("^.*? (?=-I)"; "") | gsub(" -Og| -MD -MQ .*"; "")) as $flags |
+        (.command | sub("^.*? (?=-I)"; "") | gsub(" -Og| -fzero-init-padding-bits=all| -MD -MQ .*"; "")) as $flags |
         (if $all or ($file | startswith("tests/")) then ",-clang-analyzer-*" else "" end) as $analyzer |
         if $changed[$file] then
-            "\($file)\tclang-tidy --quiet \"--checks=clang-diagnostic-*\($analyzer)\" \(.file) -- \($flags) -Wno-error"
+            "\($file)\tclang-tidy-22 --quiet \"--checks=clang-diagnostic-*\($analyzer)\" \(.file) -- \($flags) -Wno-error"
         elif $all then
-            "\($file)\tclang -fsyntax-only \(.file) \($flags) -Werror -fno-color-diagnostics"
+            "\($file)\tclang-22 -fsyntax-only \(.file) \($flags) -Werror -fno-color-diagnostics"
         else empty end' "$build/compile_commands.json"
 }
 
@@ -89,7 +89,7 @@ with_keys() { # COMMANDS
 
 lint() {
     stub_library
-    { clang-tidy --version | grep version; cat .clang-tidy /etc/os-release; } | with_keys c_commands >"$work/jobs"
+    { clang-tidy-22 --version | grep version; cat .clang-tidy /etc/os-release; } | with_keys c_commands >"$work/jobs"
     [ -s "$work/jobs" ] || [ "$since" != $first_release ] || echo "no sources in $build/compile_commands.json"
     ! $has_history || { shellcheck --version; cat tests/sh/lib.sh tests/lib/*.sh; } | with_keys shell_commands >>"$work/jobs"
     while read -r key _ command; do

@@ -65,11 +65,10 @@ if [ "${1:-}" = --one ]; then # by ourselves, below
     echo $? >"$build/$2.status"
     exit 0
 fi
-# A directory in which the C++ files are not instrumented has another compiler, which meson cannot change.
-grep -qs '"cpp_args", "value": \["-fsanitize=fuzzer' "$build/meson-info/intro-buildoptions.json" ||
-    rm -rf "$build/build.ninja" "$build/meson-private"
 flags='-fsanitize=fuzzer-no-link -gline-tables-only' targets=build.ninja
-export CC="${CC:-$(command -v ccache) clang}" CXX="${CXX:-$(command -v ccache) clang++}"
+export CC="${CC:-$(command -v ccache) clang-22}" CXX="${CXX:-$(command -v ccache) clang++-22}"
+# Meson cannot change the compiler of a directory.
+grep -qsF "${CXX##* } -I" "$build/compile_commands.json" || rm -rf "$build/build.ninja" "$build/meson-private"
 if [ -f "$build/build.ninja" ]; then
     build_into "$build"
 else
