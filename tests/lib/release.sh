@@ -28,7 +28,8 @@ git -C "$top" archive "$release" | tar -x -C "$dir.source" || exit 1
 # 1709617a cannot mount with libfuse 3.15 or later, which has no option "atime".
 [ "$release" != 1709617a ] || sed -i 's/"noatime", "atime"/"noatime", "noatime"/' "$dir.source/fs/fuse/options.c"
 top=$dir.source targets='raftfsd fs/fuse/raftfs cluster/ctl/raftfsctl mr/raftfs-task'
-CC="$(command -v ccache) ${CC:-cc}"
-export CC
+# Debian's compilers, as when it was released: from GCC 15 on, {0} clears less than these sources expect.
+CC="$(command -v ccache) /usr/bin/cc" CXX="$(command -v ccache) /usr/bin/c++"
+export CC CXX
 set_up_and_build -Doptimization=$optimization -Ddebug=false -Dwarning_level=0 -Dauto_features=disabled -Db_staticpic=false \
     -Dc_args="$(glib_first)" && touch "$dir/built"
