@@ -18,8 +18,17 @@ die() {
     exit 1
 }
 
+debian_ldd() { LD_LIBRARY_PATH=$debian_libraries ldd "$@"; }
+
+# The compiler is newer than the libstdc++ that is bundled, and may call what that lacks.
+check_libraries() { # PROGRAM
+    lacking=$(debian_ldd -r "$1" 2>&1 | sed -n 's/^undefined symbol: \([^\t]*\).*/\1/p' | c++filt)
+    [ -z "$lacking" ] || die "${1##*/} needs a newer libstdc++ or other library than Debian's (see cluster/base/strings.cc), for:
+$lacking"
+}
+
 # Prints "NAME PATH" for each library to bundle, whether a program needs it directly or not.
-libraries_of() { ldd "$@" | awk '$2 == "=>" { print $1, $3 }' | grep -Ev "$FROM_HOST" | sort -u; }
+libraries_of() { debian_ldd "$@" | awk '$2 == "=>" { print $1, $3 }' | grep -Ev "$FROM_HOST" | sort -u; }
 
 install_files() {
     meson install --no-rebuild --quiet --destdir "$work/root" >&2
@@ -46,6 +55,7 @@ add_license() { # LIBRARY PATH
 }
 
 # Debian's libstdc++.so needs glibc 2.36. This one is linked from libstdc++.a, and gives each symbol the same version.
+# Only Debian's compiler finds Debian's libstdc++.a.
 link_libstdcxx() {
     library=$work/libraries/libstdc++.so.6
     nm -D --defined-only --just-symbols "$library" | awk -F @@ '
@@ -54,7 +64,7 @@ link_libstdcxx() {
             for (version in symbols) print version " { global:\n" symbols[version] "};"
             print "HIDDEN { local: *; };"
         }' >"$work/versions"
-    cc -O2 -fPIC -shared -shared-libgcc -s -o "$library" "$here/arc4random.c" \
+    /usr/bin/gcc -O2 -fPIC -shared -shared-libgcc -s -o "$library" "$here/arc4random.c" \
         -Wl,-soname,libstdc++.so.6,-z,defs,-z,relro,--version-script="$work/versions" \
         -Wl,--whole-archive -l:libstdc++.a -Wl,--no-whole-archive -lm
 }
@@ -98,6 +108,8 @@ cd "$1"
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 trap 'exit 1' HUP INT TERM
+debian_libraries=$(sh "$here/../install/debian-libraries.sh" "$work/debian")
+for program in $PROGRAMS; do check_libraries "${program%:*}"; done
 
 read -r version commit oldest level <<END
 $(./raftfsd --version | sed -E 's/^raftfsd ([^ ]+) \(([^ ,]+).*, feature levels ([0-9]+)-([0-9]+)\)$/\1 \2 \3 \4/')

@@ -21,7 +21,9 @@ if [ "$label" = released ]; then
     flock 9
     if [ ! -e archive/packed ]; then
         ninja mr/local/raftfs-run >/dev/null
-        sh "$PWD.source/cluster/archive/pack.sh" . archive >/dev/null
+        # Its script expects that the default compiler and libraries are Debian's.
+        libraries=$(sh "$top/cluster/install/debian-libraries.sh" libraries)
+        PATH=/usr/bin:$PATH LD_LIBRARY_PATH=$libraries sh "$PWD.source/cluster/archive/pack.sh" . archive >/dev/null
         touch archive/packed
     fi
     exec ls "$PWD"/archive/*.tar.gz
