@@ -25,7 +25,7 @@ static void add_label(GString *labels, const char *name, const char *text)
 static GString *read_labels(va_list ap)
 {
     GString *labels = g_string_new(NULL);
-    /* NOLINTNEXTLINE(clang-analyzer-valist.Uninitialized): the caller has begun it */
+    /* NOLINTNEXTLINE(clang-analyzer-security.VAList): the caller has begun it */
     for (const char *name; (name = va_arg(ap, const char *)) != NULL;)
         add_label(labels, name, va_arg(ap, const char *));
     return labels;

@@ -329,6 +329,7 @@ enum rocks_outcome rocks_compact(rocksdb_t *db, const uint64_t *tables, size_t n
     o.compression = rocksdb::kDisableCompressionOption; /* means: as the store's options say */
     o.output_file_size_limit =
         level == 0 ? UINT64_MAX : db->rep->GetOptions().target_file_size_base;
+    paths.reserve(n);
     for (size_t i = 0; i < n; i++)
         paths.push_back(table_path(db, tables[i]));
     current_mover = mover;
