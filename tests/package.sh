@@ -4,8 +4,8 @@
 #
 # RELEASE is bookworm or trixie; by default the one that this machine does not run, so that run.sh --ci covers both.
 # A clone of a git URL is packed by `meson dist`, and cluster/debian/build.sh makes the package of that tarball, with
-# only its build dependencies installed and without a warning: one build shows that each of the three is whole. In the
-# second Debian are no checkout, no compiler and no network; three nodes start, and an ordinary user counts words.
+# only its build dependencies and this machine's GCC, and without a warning: one build shows that each of the three is whole.
+# In the second Debian are no checkout, no compiler and no network; three nodes start, and an ordinary user counts words.
 # boot.sh shows the same with systemd. Exits 77 where it cannot be tried.
 set -eu
 . "$(dirname "$0")/lib/prepare.sh"
@@ -43,12 +43,13 @@ rm -r "$T/clone" "$T/build"
 
 # Tests that run beside this come first; the nodes below are no less than theirs.
 nice -n 10 sh "$top/tests/lib/debian.sh" -r "$release" "$T/builder" build-essential,debhelper "$(build_packages | paste -sd ,)"
+sh "$top/cluster/install/copy-gcc.sh" "$T/builder/usr/local"
 # Symbols for debuggers would take a fifth of the time, and are in no package that is installed here.
 quietly nice -n 10 sh "$top/tests/lib/enter.sh" -n -b "$T/work:/work" "$T/builder" \
     env DEB_BUILD_OPTIONS=noautodbgsym DEB_CFLAGS_STRIP=-g DEB_CXXFLAGS_STRIP=-g \
     sh /work/source/cluster/debian/build.sh /work/packages
 no_warnings "$T/log" || {
-    echo "package: failed: the compiler of $release warns"
+    echo "package: failed: the compiler warns on $release"
     exit 1
 }
 package=$T$(tail -n 1 "$T/log") # as in raftfs-tutorial(7)
