@@ -6,6 +6,7 @@
 #   unit      the unit tests; with $RAFTFS_PASSED only those that have not passed before
 #
 # The libraries are those of this machine's release, unpacked into a sysroot: no foreign architecture is added to dpkg.
+# The compiler is Clang, since Debian 12 and 13 have no GCC 16 to cross-compile with.
 # The tests run in a user namespace, whose own binfmt_misc hands arm64 programs to qemu. Before Linux 6.7 there is none,
 # and the machine's has to do that.
 #
@@ -55,8 +56,8 @@ cross_file() {
         '-Wl,--disable-new-dtags,-rpath,$sysroot/lib/aarch64-linux-gnu']"
     cat <<END
 [binaries]
-c = [$cache'aarch64-linux-gnu-gcc', '--sysroot=$sysroot']
-cpp = [$cache'aarch64-linux-gnu-g++', '--sysroot=$sysroot']
+c = [$cache'clang-22', '--target=aarch64-linux-gnu', '--sysroot=$sysroot']
+cpp = [$cache'clang++-22', '--target=aarch64-linux-gnu', '--sysroot=$sysroot']
 ar = 'aarch64-linux-gnu-ar'
 strip = 'aarch64-linux-gnu-strip'
 pkgconfig = 'pkg-config'
@@ -156,7 +157,7 @@ release=$(sed -nE 's/^VERSION_CODENAME=(bookworm|trixie)$/\1/p' /etc/os-release)
 unshare --user true || skip "no user namespaces"
 [ -w /dev/fuse ] || skip "no /dev/fuse to write to"
 # shellcheck disable=SC2046 # lists of names
-install_packages $(build_packages) $(test_packages default) g++-aarch64-linux-gnu qemu-user-static
+install_packages $(build_packages) $(test_packages default) clang-22 binutils-aarch64-linux-gnu qemu-user-static
 
 work=${RAFTFS_ARM64:-$(mktemp -d /var/tmp/raftfs-arm64.XXXXXX)} child=
 clean_up() {
@@ -170,7 +171,7 @@ mkdir -p "$work"
 work=$(realpath "$work")
 sysroot=$work/sysroot
 
-libraries=$(build_packages | grep '^lib' | paste -sd ,),libcmocka-dev
+libraries=$(build_packages | grep '^lib' | paste -sd ,),libcmocka-dev,libstdc++-$(/usr/bin/g++ -dumpversion)-dev
 if [ "$(cat "$work/libraries" 2>/dev/null)" != "$libraries" ]; then
     echo "== the libraries of $release for arm64"
     mirror=${MIRROR:-http://deb.debian.org/debian}

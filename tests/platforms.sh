@@ -1,6 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # platforms.sh SYSTEM WHAT - tests the last commit in a new, minimal Debian under /var/tmp: debian12, debian13 or testing.
+# It gets this machine's GCC (cluster/install/copy-gcc.sh).
 #
 #   readme            the README's commands: demo.sh, the installation and a first job
 #   tests [PATTERN]   run.sh and some slower tests; with $RAFTFS_PASSED only those that have not passed there before
@@ -95,4 +96,5 @@ test_build() {
 what=$2
 shift 2
 [ -z "$records" ] || mkdir -p "$records" || exit 1
-new_system && git clone -q "file://$top" "$root/root/raftfs" && "test_$what" "$@"
+new_system && sh "$top/cluster/install/copy-gcc.sh" "$root/usr/local" &&
+    git clone -q "file://$top" "$root/root/raftfs" && "test_$what" "$@"
