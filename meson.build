@@ -9,7 +9,7 @@ cc = meson.get_compiler('c')
 foreach language, standard : {'c': 'gnu23', 'cpp': 'c++23'}
   compiler = meson.get_compiler(language)
   if not compiler.version().version_compare(compiler.get_id() == 'clang' ? '>=22' : '>=16')
-    error('raftfs needs GCC 16 or Clang 22, but this is @0@ @1@. Name another in CC and CXX, with a new build directory.'.format(
+    error('raftfs needs GCC 16 or Clang 22, but this is @0@ @1@. man/raftfs-install.8 says where to get one.'.format(
       compiler.get_id(), compiler.version()))
   endif
   # The options c_std and cpp_std of Debian 12's meson do not know these standards.

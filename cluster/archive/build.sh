@@ -4,6 +4,7 @@
 # prints its path.
 #
 # It builds in a temporary Debian 12, so the libraries have today's security updates, whatever this machine runs.
+# The compiler is this machine's GCC 16, or the one in $RAFTFS_GCC (../install/copy-gcc.sh).
 # --sources also downloads their source packages, which must be published with the archive.
 # $MIRROR and $SECURITY_MIRROR name other mirrors of Debian.
 set -eu
@@ -11,6 +12,7 @@ set -eu
 # In the temporary system.
 build_inside() { # WITH_SOURCES
     cd /source
+    PATH=/usr/local/bin:/usr/sbin:/usr/bin
     eval "$(DEB_BUILD_MAINT_OPTIONS=hardening=+all DEB_CFLAGS_STRIP=-g DEB_CXXFLAGS_STRIP=-g dpkg-buildflags --export=sh)"
     meson setup --buildtype=plain -Dauto_features=disabled build
     ninja -C build
@@ -45,6 +47,7 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 trap 'exit 1' HUP INT TERM
 sh "$top/cluster/install/copy-source.sh" "$work/source"
+sh "$top/cluster/install/copy-gcc.sh" "$work/gcc"
 mkdir "$work/out"
 cd "$work"
 
@@ -56,6 +59,7 @@ chmod 711 . # without root, mmdebstrap works under other user IDs
 # shellcheck disable=SC2016 # mmdebstrap sets $1
 mmdebstrap --verbose --variant=apt --dpkgopt=force-unsafe-io --include="dpkg-dev $packages" \
     --setup-hook='umask 077 && printenv APT_SETTINGS >"$1/etc/apt/apt.conf.d/host"' --customize-hook='copy-in source /' \
+    --customize-hook='sync-in gcc /usr/local' \
     --customize-hook='chroot "$1" env -u TMPDIR -u CC -u CXX sh /source/cluster/archive/build.sh --inside '$with_sources \
     --customize-hook='sync-out /out out' bookworm /dev/null \
     "deb ${MIRROR:-http://deb.debian.org/debian} bookworm main" \

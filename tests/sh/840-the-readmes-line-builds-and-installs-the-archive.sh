@@ -8,6 +8,7 @@ archive=$(sh "$top/tests/lib/archive.sh" "$bin") || exit
 mkdir work work/made work/bin && cp "$archive"* work/made && sh "$top/cluster/install/copy-source.sh" work/source ||
     fail "copy the archive and the source"
 printf '#!/bin/sh\ncp /run/work/made/* out\n' >work/bin/mmdebstrap && chmod +x work/bin/mmdebstrap
+: >work/source/cluster/install/copy-gcc.sh # the machine has no compiler, and the stand-in needs none
 grep '^\$ .*cluster/archive/build\.sh' "$top/README.md" | cut -c 3- | grep . >work/line || fail "the README has no such line"
 
 cat >work/main <<'END'
