@@ -23,6 +23,9 @@ END
 }
 
 copy=$1/lib/gcc-16 multiarch=$(uname -m)-linux-gnu
+for path in "$1"/bin/cc "$1"/bin/gcc "$1"/bin/c++ "$1"/bin/g++ "$copy"; do
+    [ ! -e "$path" ] && [ ! -L "$path" ] || { echo "copy-gcc.sh: $path exists; name another directory" >&2 && exit 1; }
+done
 mkdir -p "$1/bin" "$1/lib"
 mkdir "$copy"
 # conda-forge's specs would have each program look for its libraries in $from. The rest is large and unused.
