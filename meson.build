@@ -17,6 +17,8 @@ foreach language, standard : {'c': 'gnu23', 'cpp': 'c++23'}
 endforeach
 # With {0}, GCC would otherwise clear only a union's first member, and might send or store what is left in padding.
 add_project_arguments(cc.get_supported_arguments('-fzero-init-padding-bits=all'), language: ['c', 'cpp'])
+# Debuggers and profilers find a program's symbols by this ID. Unlike Debian's GCC, conda-forge's does not add it.
+add_project_link_arguments('-Wl,--build-id', language: ['c', 'cpp'])
 add_project_arguments('-D_GNU_SOURCE', '-D_FILE_OFFSET_BITS=64', language: 'c')
 # The GLib of the oldest supported system: newer ones neither deprecate its functions nor offer later ones.
 add_project_arguments('-DGLIB_VERSION_MIN_REQUIRED=GLIB_VERSION_2_74', '-DGLIB_VERSION_MAX_ALLOWED=GLIB_VERSION_2_74',
