@@ -107,14 +107,15 @@ void lock_file(void)
 bool is_free(fs_ino ino, uint64_t byte)
 {
     struct volume_lock lock = {.owner = 1, .start = byte, .end = byte, .type = F_WRLCK};
-    const int rc = volume_setlk(rival.m.v, ino, &lock, false);
+    int rc = volume_setlk(rival.m.v, ino, &lock, false);
 
-    if (rc) {
-        T_ERRNO(EAGAIN, rc);
+    if (rc == -EAGAIN)
         return false;
-    }
     lock.type = F_UNLCK;
-    T_OK(volume_setlk(rival.m.v, ino, &lock, false));
+    if (rc == 0)
+        rc = volume_setlk(rival.m.v, ino, &lock, false);
+    if (rc != -ESTALE || exists(ino)) /* an unlinked file may be reclaimed at any moment */
+        T_OK(rc);
     return true;
 }
 
