@@ -31,6 +31,9 @@ struct sim_disk {
     uint64_t read_time; /* of a cold read, which then shares `rate`, too; 0: cold.c draws it */
     uint64_t rate;      /* bytes a second; 0: no limit */
     uint64_t busy_until; /* with what was written so far; a sync waits for that */
+    /* As under io.max: so many cold reads may begin in each tenth of a second, and the others wait; 0: any number. */
+    unsigned slice_reads;
+    uint64_t throttled_until;
     uint64_t hung_until;
     bool full;
     uint64_t size; /* all of it is free unless `full`; 0: it tells no size, and has 1 GiB free */

@@ -335,6 +335,45 @@ static void hot_reads_condemn_no_sound_disk(struct sim *s, const struct script *
     expect(s, sim_node(s, victim(s, c))->disk->busy_until > s->now + MS(100), "a busy disk");
 }
 
+/* An idle one answers a single read at once. */
+static void a_limit_on_reads_condemns_no_disk(struct sim *s, const struct script *c)
+{
+    DEFECT(a_throttled_disk, .read_time = MS(1), .slice_reads = 4);
+    set_all(s, &a_throttled_disk);
+    start_client(s, 0, 4);
+    expect_no_term_for(s, 3 * NOTICE);
+}
+
+static void log_writes_behind_long_reads_condemn_no_disk(struct sim *s, const struct script *c)
+{
+    DEFECT(a_thin_disk, .disk_rate = KIB(1024));
+    set_all(s, &a_thin_disk);
+    start_client(s, 0, 10);
+    expect_no_term_for(s, 2 * NOTICE);
+}
+
+static unsigned count_named(const struct sim *s)
+{
+    unsigned count = 0;
+    for (unsigned id = 1; id <= s->n; id++)
+        count += trial_of(s)->verdicts[id] != 0;
+    return count;
+}
+
+/* Only many readers at once reach this limit, and a probe does not. */
+static void verdicts_that_follow_the_load_are_withdrawn(struct sim *s, const struct script *c)
+{
+    DEFECT(a_generous_limit, .tolerated = SLOW_READS, .read_time = MS(2), .slice_reads = 64);
+    for (unsigned id = 1; id <= s->n; id++)
+        set_defect(s, id, &a_generous_limit);
+    start_client(s, 0, 32);
+    pass(s, 2 * NOTICE);
+    printf(" hand-overs %u;", trial_of(s)->hand_overs);
+    expect(s, trial_of(s)->hand_overs > 0, "a verdict at first");
+    expect(s, count_named(s) == 0, "no node is named");
+    expect_no_term_for(s, 3 * NOTICE);
+}
+
 /* --- nobody is better ------------------------------------------------------------------------- */
 
 /* Afterwards its disk is sound, and the verdict lasts. */
@@ -419,6 +458,36 @@ static void a_node_leads_again_after_it_has_recovered(struct sim *s, const struc
     expect(s, s->now - began > VERDICT - SEC(2), "it waits for the verdict's end");
 }
 
+static void a_verdict_ends_early_after_the_repair_of(struct sim *s, const struct script *c)
+{
+    const unsigned id = victim(s, c);
+    start_load(s, c->defect);
+    set_defect(s, id, c->defect);
+    expect_named_and_deposed(s, id, c->defect);
+    pass(s, NOTICE / 2);
+    set_sound(s, id);
+    const uint64_t began = s->now;
+    PASS_UNTIL(s, VERDICT, trial_of(s)->verdicts[id] == 0);
+    expect_within(s, "cleared", s->now - began, VERDICT * 2 / 3);
+}
+
+/* Each time it strikes the leader, and the node that had it before is sound again. */
+static void no_leader_stays_on_a_moving_part_with(struct sim *s, const struct script *c)
+{
+    start_load(s, c->defect);
+    for (unsigned i = 0; i < 4; i++) {
+        const unsigned id = host_leader(s);
+        const uint64_t began = s->now;
+        set_defect(s, id, c->defect);
+        PASS_UNTIL(s, VERDICT, trial_of(s)->verdicts[id] && host_leader(s) && !leads_any(s, id));
+        expect_within(s, "deposed", s->now - began, notice_of(c->defect) + NOTICE);
+        pass(s, NOTICE / 2);
+        expect(s, count_named(s) == 1, "only that node is named");
+        set_sound(s, id);
+        AWAIT(s, SEC(10), host_leader(s));
+    }
+}
+
 /* The node gets the leadership back whenever it has no verdict. The load pauses while it is sound. */
 static void flap(struct sim *s, const struct script *c, unsigned times, uint64_t sound_for,
                  unsigned most)
@@ -489,12 +558,22 @@ static const struct script scripts[] = {
     {PLAY(a_distant_leader_is_not_slow)},
     {PLAY(a_distant_follower_is_not_slow), .at_follower = true},
     {PLAY(hot_reads_condemn_no_sound_disk)},
+    {PLAY(a_limit_on_reads_condemns_no_disk)},
+    {PLAY(log_writes_behind_long_reads_condemn_no_disk)},
+    {PLAY(verdicts_that_follow_the_load_are_withdrawn)},
     {PLAY(a_group_of_slow_voters_keeps_its_leader)},
     {PLAY(a_group_of_sound_voters_fails_over_in_one_timeout)},
     {PLAY(a_group_of_slow_voters_fails_over_as_fast)},
     {PLAY(a_slow_node_leads_rather_than_a_drained_one)},
     {PLAY(a_verdict_lasts_a_minute_and_doubles_with_each_relapse)},
     {PLAY(a_node_leads_again_after_it_has_recovered), .groups = 3},
+    {WITH(a_verdict_ends_early_after_the_repair_of, slow_syncs)},
+    {WITH(a_verdict_ends_early_after_the_repair_of, slow_reads)},
+    {WITH(a_verdict_ends_early_after_the_repair_of, a_slow_link)},
+    {WITH(a_verdict_ends_early_after_the_repair_of, a_lossy_link)},
+    {WITH(no_leader_stays_on_a_moving_part_with, slow_syncs)},
+    {WITH(no_leader_stays_on_a_moving_part_with, slow_reads)},
+    {WITH(no_leader_stays_on_a_moving_part_with, a_slow_link)},
     {PLAY(a_disk_that_flaps_quickly_costs_one_hand_over)},
     {PLAY(hand_overs_grow_logarithmically_under_slow_flaps)},
 };

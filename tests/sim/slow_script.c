@@ -96,6 +96,7 @@ void set_parts(struct sim *s, unsigned machine, const struct defect *d)
     sn->disk->sync_jitter = d->sync_jitter;
     sn->disk->rate = d->disk_rate ? d->disk_rate : DISK_RATE;
     sn->disk->read_time = d->read_time ? d->read_time : READ_TIME;
+    sn->disk->slice_reads = d->slice_reads;
 }
 
 void set_defect(struct sim *s, unsigned id, const struct defect *d)

@@ -21,6 +21,7 @@ struct defect {
     unsigned verdict;   /* that names it */
     unsigned tolerated; /* further verdicts that are not wrong */
     uint64_t sync_delay, sync_jitter, disk_rate, read_time, distance;
+    unsigned slice_reads;
     struct lane out, in;
 };
 
