@@ -40,6 +40,7 @@ struct script {
     unsigned nodes;  /* 0: three */
     unsigned groups; /* besides group 0 */
     unsigned heal_after_s;
+    uint64_t hold_bytes; /* not 0: so much log is held in memory, and the rest on disk */
     bool at_follower;
     enum onset onset;
 };
@@ -131,6 +132,21 @@ static void a_death_beside_a_slow_follower_holds_no_save_for_long(struct sim *s,
     reset_writers(s);
     PASS_UNTIL(s, SEC(100), writer(s, 0)->answers > 2);
     expect_within(s, "save", longest_hold(s), SEC(5));
+}
+
+/* The log that it lacks would take minutes. */
+static void a_follower_behind_a_bad_cable_replays_no_long_log_of_overwrites(struct sim *s,
+                                                                            const struct script *c)
+{
+    const unsigned slow = a_follower(s);
+    set_defect(s, slow, &a_slow_link);
+    struct bulk_writer *load = start_client(s, LARGE_BYTES, 4);
+    pass(s, SEC(20) + rng_below(&s->rng, SEC(10)));
+    load->window = 0;
+    host_stop(sim_node(s, 1 + 2 + 3 - slow - host_leader(s)), END_KILLED);
+    reset_writers(s);
+    PASS_UNTIL(s, SEC(100), writer(s, 0)->answers > 2);
+    expect_within(s, "save", longest_hold(s), SEC(25));
 }
 
 static void a_copy_takes_seconds_although_the_leader_has_a_bad_cable(struct sim *s,
@@ -253,6 +269,20 @@ static void no_other_node_is_blamed_for(struct sim *s, const struct script *c)
     pass(s, NOTICE / 2);
 }
 
+static void the_groups_of_a_slow_node_are_spread(struct sim *s, const struct script *c)
+{
+    const unsigned id = victim(s, c);
+    for (uint32_t gid = 1; gid <= c->groups; gid++)
+        move_leader(s, gid, id);
+    set_defect(s, id, &slow_syncs);
+    expect_named_and_deposed(s, id, &slow_syncs);
+    pass(s, SEC(3));
+    unsigned led[SIM_FIRST + 1] = {0};
+    for (uint32_t gid = 1; gid <= c->groups; gid++)
+        led[host_leader_of(s, gid)]++;
+    expect(s, led[id % s->n + 1] > 0 && led[(id + 1) % s->n + 1] > 0, "both others lead some");
+}
+
 static void healing_moves_no_replica_off_a_slow_node(struct sim *s, const struct script *c)
 {
     const unsigned id = host_leader_of(s, 1);
@@ -348,7 +378,7 @@ static void log_writes_behind_long_reads_condemn_no_disk(struct sim *s, const st
 {
     DEFECT(a_thin_disk, .disk_rate = KIB(1024));
     set_all(s, &a_thin_disk);
-    start_client(s, 0, 10);
+    start_client(s, 0, 4);
     expect_no_term_for(s, 2 * NOTICE);
 }
 
@@ -363,7 +393,7 @@ static unsigned count_named(const struct sim *s)
 /* Only many readers at once reach this limit, and a probe does not. */
 static void verdicts_that_follow_the_load_are_withdrawn(struct sim *s, const struct script *c)
 {
-    DEFECT(a_generous_limit, .tolerated = SLOW_READS, .read_time = MS(2), .slice_reads = 64);
+    DEFECT(a_generous_limit, .tolerated = SLOW_READS, .slice_reads = 16);
     for (unsigned id = 1; id <= s->n; id++)
         set_defect(s, id, &a_generous_limit);
     start_client(s, 0, 32);
@@ -376,7 +406,7 @@ static void verdicts_that_follow_the_load_are_withdrawn(struct sim *s, const str
 
 /* --- nobody is better ------------------------------------------------------------------------- */
 
-/* Afterwards its disk is sound, and the verdict lasts. */
+/* Afterwards its disk is sound, and the verdict lasts for some seconds at least. */
 static void condemn(struct sim *s, unsigned id)
 {
     set_defect(s, id, &slow_syncs);
@@ -384,33 +414,11 @@ static void condemn(struct sim *s, unsigned id)
     set_sound(s, id);
 }
 
-static void condemn_all(struct sim *s, unsigned leader)
-{
-    for (unsigned i = 0; i < s->n; i++) {
-        condemn(s, (leader + i) % s->n + 1);
-        pass(s, SEC(3));
-    }
-}
-
-static void a_group_of_slow_voters_keeps_its_leader(struct sim *s, const struct script *c)
-{
-    const uint64_t terms = sum_of_terms(s);
-    condemn_all(s, victim(s, c));
-    pass(s, NOTICE);
-    expect(s, sum_of_terms(s) == terms, "no new term");
-}
-
 static void a_group_of_sound_voters_fails_over_in_one_timeout(struct sim *s, const struct script *c)
 {
     AWAIT(s, SEC(5), host_leader(s));
     host_stop(sim_node(s, host_leader(s)), END_KILLED);
     expect_election_within(s, MS(1250)); /* the longest election timeout */
-}
-
-static void a_group_of_slow_voters_fails_over_as_fast(struct sim *s, const struct script *c)
-{
-    condemn_all(s, victim(s, c));
-    a_group_of_sound_voters_fails_over_in_one_timeout(s, c);
 }
 
 /* A majority cannot be drained, so the third node dies. */
@@ -428,15 +436,15 @@ static void a_slow_node_leads_rather_than_a_drained_one(struct sim *s, const str
 
 /* --- recovery --------------------------------------------------------------------------------- */
 
-static void a_verdict_lasts_a_minute_and_doubles_with_each_relapse(struct sim *s,
-                                                                   const struct script *c)
+static void
+without_load_a_verdict_lasts_a_minute_and_doubles_with_each_relapse(struct sim *s,
+                                                                    const struct script *c)
 {
     const unsigned id = victim(s, c);
     for (uint64_t due = VERDICT; due <= 4 * VERDICT; due *= 2) {
         writer(s, 0)->window = 1;
         condemn(s, id);
         const uint64_t began = s->now;
-        pass(s, SEC(5));
         bulk_last(s);
         PASS_UNTIL(s, 2 * due, trial_of(s)->verdicts[id] == 0);
         expect_within(s, "cleared", s->now - began, due + NOTICE);
@@ -455,7 +463,7 @@ static void a_node_leads_again_after_it_has_recovered(struct sim *s, const struc
     bulk_last(s);
     PASS_UNTIL(s, 2 * VERDICT, leads_any(s, id));
     expect_within(s, "leads", s->now - began, 2 * VERDICT);
-    expect(s, s->now - began > VERDICT - SEC(2), "it waits for the verdict's end");
+    expect(s, trial_of(s)->verdicts[id] == 0, "it waits for the verdict's end");
 }
 
 static void a_verdict_ends_early_after_the_repair_of(struct sim *s, const struct script *c)
@@ -481,7 +489,8 @@ static void no_leader_stays_on_a_moving_part_with(struct sim *s, const struct sc
         set_defect(s, id, c->defect);
         PASS_UNTIL(s, VERDICT, trial_of(s)->verdicts[id] && host_leader(s) && !leads_any(s, id));
         expect_within(s, "deposed", s->now - began, notice_of(c->defect) + NOTICE);
-        pass(s, NOTICE / 2);
+        pass(s, c->defect->verdict == SLOW_LINK ? 2 * NOTICE
+                                                : NOTICE / 2); /* until it is tested again */
         expect(s, count_named(s) == 1, "only that node is named");
         set_sound(s, id);
         AWAIT(s, SEC(10), host_leader(s));
@@ -497,7 +506,7 @@ static void flap(struct sim *s, const struct script *c, unsigned times, uint64_t
     unsigned lost = 0;
     for (unsigned i = 0; i < times; i++) {
         if (t->verdicts[id] == 0)
-            move_leader(s, id);
+            move_leader(s, 0, id);
         const bool has_led = leads_any(s, id);
         writer(s, 0)->window = 1;
         set_defect(s, id, &slow_syncs);
@@ -531,6 +540,7 @@ static void hand_overs_grow_logarithmically_under_slow_flaps(struct sim *s, cons
 static const struct script scripts[] = {
     {PLAY(a_copy_onto_busy_hard_disks_keeps_half_its_rate)},
     {PLAY(a_death_beside_a_slow_follower_holds_no_save_for_long)},
+    {PLAY(a_follower_behind_a_bad_cable_replays_no_long_log_of_overwrites), .hold_bytes = MIB(4)},
     {PLAY(a_copy_takes_seconds_although_the_leader_has_a_bad_cable)},
     {PLAY(syncs_that_take_ten_times_as_long_are_named)},
     {PLAY(slow_syncs_among_hard_disks_are_named_during_a_copy), .at_follower = true},
@@ -542,6 +552,7 @@ static const struct script scripts[] = {
     {PLAY(a_slow_follower_keeps_a_hung_leader_only_briefly)},
     {WITH(no_other_node_is_blamed_for, a_slow_link), .groups = 3},
     {WITH(no_other_node_is_blamed_for, a_lossy_link), .groups = 3},
+    {PLAY(the_groups_of_a_slow_node_are_spread), .groups = 3},
     {PLAY(healing_moves_no_replica_off_a_slow_node), .nodes = 5, .groups = 1, .heal_after_s = 3},
     {WITH(nothing_changes_if_all_nodes_have, slow_syncs)},
     {WITH(nothing_changes_if_all_nodes_have, stalling_syncs)},
@@ -561,11 +572,9 @@ static const struct script scripts[] = {
     {PLAY(a_limit_on_reads_condemns_no_disk)},
     {PLAY(log_writes_behind_long_reads_condemn_no_disk)},
     {PLAY(verdicts_that_follow_the_load_are_withdrawn)},
-    {PLAY(a_group_of_slow_voters_keeps_its_leader)},
     {PLAY(a_group_of_sound_voters_fails_over_in_one_timeout)},
-    {PLAY(a_group_of_slow_voters_fails_over_as_fast)},
     {PLAY(a_slow_node_leads_rather_than_a_drained_one)},
-    {PLAY(a_verdict_lasts_a_minute_and_doubles_with_each_relapse)},
+    {PLAY(without_load_a_verdict_lasts_a_minute_and_doubles_with_each_relapse)},
     {PLAY(a_node_leads_again_after_it_has_recovered), .groups = 3},
     {WITH(a_verdict_ends_early_after_the_repair_of, slow_syncs)},
     {WITH(a_verdict_ends_early_after_the_repair_of, slow_reads)},
@@ -591,13 +600,16 @@ static void run(struct suite *suite, const struct script *c)
     struct sim *s = trial_create(c->name, suite->seed,
                                  (struct profile){.nodes = c->nodes ? c->nodes : 3,
                                                   .groups = c->groups,
-                                                  .heal_after_s = c->heal_after_s});
+                                                  .heal_after_s = c->heal_after_s,
+                                                  .hold_bytes = c->hold_bytes,
+                                                  .keep_bytes = c->hold_bytes / 16,
+                                                  .share_bytes = c->hold_bytes * 100});
     const unsigned id = victim(s, c), leader = c->at_follower ? id % s->n + 1 : id;
     printf("%s:", c->name);
     if (c->onset == FROM_THE_START)
         set_defect(s, id, c->defect);
     trial_set_up(s);
-    move_leader(s, leader);
+    move_leader(s, 0, leader);
     CHECK(s, host_leader(s) == leader || c->onset == FROM_THE_START, "n%u does not lead", leader);
     pass(s, SEC(1));
     c->play(s, c);

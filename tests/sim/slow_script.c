@@ -52,7 +52,7 @@ static void on_log(struct sim_node *sn, const char *text)
 {
     struct trial *t = sn->sim->user;
     t->hand_overs += strstr(text, "hand-over gid=") != NULL;
-    t->loss_tests += strstr(text, "loss-test ") != NULL;
+    t->loss_tests += strstr(text, "link-test part=lossy_link") != NULL;
     t->has_logged[sn->id] |= strstr(text, "slow part=") != NULL;
 }
 
@@ -187,25 +187,25 @@ static void on_close(struct net_user *u, struct net_conn *nc)
 {
 }
 
-static void ask_leader(struct sim *s, struct bytes frame)
+static void ask_leader(struct sim *s, uint32_t gid, struct bytes frame)
 {
     struct trial *t = s->user;
-    AWAIT(s, SEC(10), host_leader(s));
+    AWAIT(s, SEC(10), host_leader_of(s, gid));
     t->is_greeted = t->is_answered = false;
-    struct net_conn *nc = net_user_dial(s, &t->admin, host_leader(s));
+    struct net_conn *nc = net_user_dial(s, &t->admin, host_leader_of(s, gid));
     AWAIT(s, SEC(10), t->is_greeted);
     (void)nc->net->ops->send(nc, frame);
-    AWAIT(s, SEC(20), t->is_answered && host_leader(s));
+    AWAIT(s, SEC(20), t->is_answered && host_leader_of(s, gid));
     nc->net->ops->close(nc);
 }
 
-void move_leader(struct sim *s, unsigned to)
+void move_leader(struct sim *s, uint32_t gid, unsigned to)
 {
     struct enc CLEANUP(enc_finish) e = {0};
-    const struct msg_leader_move m = {.node = to};
+    const struct msg_leader_move m = {.gid = gid, .node = to};
     FRAME(&e, leader_move, 1, &m);
-    for (unsigned i = 0; i < 3 && host_leader(s) != to; i++)
-        ask_leader(s, enc_view(&e));
+    for (unsigned i = 0; i < 3 && host_leader_of(s, gid) != to; i++)
+        ask_leader(s, gid, enc_view(&e));
 }
 
 void drain(struct sim *s, unsigned id)
@@ -213,7 +213,7 @@ void drain(struct sim *s, unsigned id)
     struct enc CLEANUP(enc_finish) e = {0};
     const struct msg_member_change m = {.op = MEMBER_DRAIN, .node = id};
     FRAME(&e, member_change, 1, &m);
-    ask_leader(s, enc_view(&e));
+    ask_leader(s, 0, enc_view(&e));
     AWAIT(s, SEC(5), drain_has(sim_node(s, id)->node, id));
 }
 

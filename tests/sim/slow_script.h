@@ -72,5 +72,5 @@ void expect_percent_of_yardstick(struct sim *s, const struct defect *d,
                                  const struct bulk_writer *load, unsigned least);
 
 bool leads_any(struct sim *s, unsigned id);
-void move_leader(struct sim *s, unsigned to); /* of group 0; it may be refused */
+void move_leader(struct sim *s, uint32_t gid, unsigned to); /* it may be refused */
 void drain(struct sim *s, unsigned id);
