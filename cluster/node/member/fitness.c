@@ -73,9 +73,22 @@ bool fitness_has_better(const struct group *g, raft_id id)
 struct candidate {
     raft_id id;
     bool is_current;
-    unsigned rank;
+    unsigned rank, n_led;
     raft_index match;
 };
+
+/* The other groups with a replica here that `id` leads, or is about to. Group 0 has little load beside them. */
+static unsigned count_led(const struct group *besides, raft_id id)
+{
+    const struct node *n = besides->node;
+    unsigned count = 0;
+    for (guint i = 0; i < n->groups->len; i++) {
+        const struct group *g = n->groups->pdata[i];
+        const bool is_changing = g->leader == RAFT_NONE || group_hands_over(g);
+        count += g != besides && g->gid != 0 && (is_changing ? g->succession.to : g->leader) == id;
+    }
+    return count;
+}
 
 static bool precedes(const struct candidate *a, const struct candidate *b)
 {
@@ -83,6 +96,8 @@ static bool precedes(const struct candidate *a, const struct candidate *b)
         return a->is_current;
     if (a->rank != b->rank)
         return a->rank < b->rank;
+    if (a->is_current && a->n_led != b->n_led)
+        return a->n_led < b->n_led;
     return a->match > b->match;
 }
 
@@ -110,7 +125,8 @@ static struct candidate best_candidate(const struct group *g)
         /* Behind a leader's slow link, no follower is ever `caught_up`. */
         const bool is_current =
             p && p->link && v->match > 0 && (v->caught_up || v->match >= s.commit);
-        struct candidate c = {v->id, is_current, fitness_rank(g, v->id) | doubts(g, p), v->match};
+        struct candidate c = {v->id, is_current, fitness_rank(g, v->id) | doubts(g, p),
+                              count_led(g, v->id), v->match};
         if (precedes(&c, &best))
             best = c;
     }
@@ -137,6 +153,8 @@ int fitness_hand_over(struct group *g, raft_id to, const char *why)
     const bool is_new = !group_hands_over(g);
     const int err = raft_transfer(g->raft, to);
     group_touch(g);
+    if (err == 0)
+        g->succession.to = to;
     if (err == 0 && is_new)
         node_log(g->node, LOG_INFO, "hand-over gid=%u to=%u why=\"%s\"", g->gid, to, why);
     return err;

@@ -34,7 +34,7 @@ unsigned fitness_to_report(const struct node *n);
 bool fitness_has_better(const struct group *g, raft_id id);
 
 /* For a leader that has to go: the best of the voters that answer, however unfit. One that is up to date comes
- * first. RAFT_NONE: none answers, or this replica does not lead. */
+ * first, and of two such with one rank, the one that leads fewer groups. RAFT_NONE: none answers, or this replica does not lead. */
 raft_id fitness_successor(const struct group *g);
 /* The same, but only one that is up to date and has a better rank than this node. */
 raft_id fitness_better_successor(const struct group *g);

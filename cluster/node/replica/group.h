@@ -86,6 +86,7 @@ struct succession {
     uint64_t again_at;   /* tick */
     uint64_t hold_until; /* tick up to which it waits for the successor to reach `goal`; 0: it does not */
     raft_index goal;
+    raft_id to; /* of the last hand-over */
 };
 
 struct group {
