@@ -68,7 +68,7 @@ void raft_fetch_ask(struct raft *r, const struct progress *p)
         .to = p->id,
         .after = ahead ? raftlog_last(ahead) : p->next - 1,
         .term_max = p->hint_term,
-        .snapshot_will_do = p->state == PROGRESS_PROBE && !p->had_snapshot,
+        .snapshot_will_do = progress_snapshot_will_do(p),
     };
     if (!backlog_of(r, p->id)) {
         const struct backlog fresh = {.id = p->id};

@@ -276,6 +276,7 @@ void progress_need_snapshot(struct progress *p)
 {
     move(p, PROGRESS_SNAPSHOT, p->next);
     p->had_snapshot = true;
+    p->snapshot_took = UINT_MAX;
 }
 
 void progress_resume(struct progress *p)
@@ -288,8 +289,15 @@ void progress_snapshot_sent(struct progress *p, raft_index index, bool ok)
 {
     if (p->state != PROGRESS_SNAPSHOT)
         return; /* it got there by itself */
+    p->snapshot_took = ok ? p->quiet : UINT_MAX;
+    p->snapshot_ended = p->ticks;
     move(p, PROGRESS_PROBE, ok ? MAX(index, p->match) + 1 : p->match + 1);
     p->wait_heard = true;
+}
+
+bool progress_snapshot_will_do(const struct progress *p)
+{
+    return !p->had_snapshot || MIN(p->round_ticks, p->ticks - p->snapshot_ended) > p->snapshot_took;
 }
 
 void progress_tick(struct progress *p, raft_index last, unsigned election_ticks)

@@ -47,6 +47,8 @@ struct progress {
     unsigned quiet;       /* ticks since the last append, or change of state */
     bool wait_heard;      /* after a snapshot: what came of it? */
     bool had_snapshot;    /* and has not reached the log in memory since */
+    /* The ticks that it took, UINT_MAX if it failed; `ticks` at its end. */
+    unsigned snapshot_took, snapshot_ended;
     raft_term hint_term;  /* PROBE: it has no greater term before `next`; 0: not known */
     /* Catching up in rounds (dissertation 4.2.1): this one is for all up to round_goal. */
     raft_index round_goal;
@@ -134,6 +136,10 @@ void progress_need_snapshot(struct progress *p);
 /* In SNAPSHOT, and the log can serve the member from match + 1 after all. */
 void progress_resume(struct progress *p);
 void progress_snapshot_sent(struct progress *p, raft_index index, bool ok);
+/* May the host send a snapshot in place of a long log? What is written during one must follow from the log, or the
+ * member of a busy group would get one after the other. So only if it does not gain on the log: if a round takes it
+ * longer than the snapshot did. */
+bool progress_snapshot_will_do(const struct progress *p);
 /* last: of the leader's log. */
 void progress_tick(struct progress *p, raft_index last, unsigned election_ticks);
 

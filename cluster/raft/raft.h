@@ -156,8 +156,8 @@ struct raft_fetch {
     /* Not 0: the member has no greater term up to there. So begin after the newest entry at or
      * before `after` whose term is not greater. */
     raft_term term_max;
-    /* The host may refuse because a snapshot is cheaper. Never right after a snapshot, or the member
-     * of a busy group would get one after the other. */
+    /* The host may refuse because a snapshot is cheaper. After a snapshot, only if the member does
+     * not gain on the log. */
     bool snapshot_will_do;
 };
 

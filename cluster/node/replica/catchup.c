@@ -60,9 +60,11 @@ static bool is_much_longer_than_state(struct group *g, uint64_t log_bytes, uint6
 /* Whether a member that has the log up to `index` would catch up much sooner by a snapshot. */
 static bool snapshot_is_shorter(struct group *g, const struct raft_status *s, raft_index index)
 {
-    uint64_t bytes;
-    log_index_count(index_of(g), g->gid, index, s->first - 1, &bytes);
-    return is_much_longer_than_state(g, bytes, LOG_TIMES_STATE);
+    const struct log_mark *oldest = g_queue_peek_head(&g->marks);
+    const uint64_t in_memory = oldest ? g->bytes_applied - oldest->bytes : 0;
+    uint64_t on_disk;
+    log_index_count(index_of(g), g->gid, index, s->first - 1, &on_disk);
+    return on_disk > 0 && is_much_longer_than_state(g, on_disk + in_memory, LOG_TIMES_STATE);
 }
 
 /* --- what is kept ----------------------------------------------------------------------------- */

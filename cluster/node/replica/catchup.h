@@ -11,7 +11,8 @@
  * What is read. The core asks for entries (raft_fetch), and a job reads them, one span of the log at a
  * time. A node has few such reads at once, and begins none while the link to the member has a long
  * queue, in which heartbeats would wait. If the log does not reach back far enough, is damaged, or is
- * much longer than the state, the core is told so and asks for a snapshot.
+ * much longer than the state, the core is told so and asks for a snapshot. That is checked for each read, so
+ * a member that answers but falls ever further behind gets a snapshot, too.
  */
 #pragma once
 
