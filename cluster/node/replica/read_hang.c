@@ -5,9 +5,10 @@
 #include "cluster/node/replica/group.h"
 #include "cluster/node/replica/table.h"
 
-#define PROBE_MS    3000 /* a probe that takes longer proves nothing */
+#define PROBE_MS 3000 /* a probe that takes longer proves nothing */
+#define SERIES_MAX                                                                                 \
+    500 /* probes; a disk that manages so many in half a second is fast beyond doubt */
 #define RECOVERY_MS 5000 /* without a slow read; one look may fall between two of them */
-#define PROBE_PAUSE 20   /* times as long as a probe took, before read_probe_us repeats it */
 
 /* It may outlive the replica. */
 struct probe {
@@ -16,8 +17,15 @@ struct probe {
     uint32_t gid;
     char *dir;
     uint64_t token, began; /* of the asker's connection, or 0; tick */
-    uint64_t began_ns;
     int err;
+};
+
+/* Probes of one group, each as soon as the last has ended. */
+struct series {
+    bool goes_on;
+    uint32_t gid;
+    uint64_t began_ns, ended_ns; /* of the first, and of the last */
+    unsigned n_ended;
 };
 
 struct read_hang {
@@ -25,8 +33,8 @@ struct read_hang {
     uint64_t since;   /* the tick at which that was first seen; in a hang, the read that began it */
     uint64_t slow_at; /* the last tick at which a read had been under way for a second */
     bool hangs;
-    GPtrArray *probes;              /* under way; one for each group at most */
-    uint64_t probe_us, probe_again; /* what the last one took; tick */
+    GPtrArray *probes; /* under way; one for each group at most */
+    struct series series;
 };
 
 uint64_t read_hang_ms(const struct node *n)
@@ -72,20 +80,22 @@ static void probe_destroy(void *arg)
     g_free(p);
 }
 
+static void series_continue(struct node *n, int err);
+
 static void probe_done(struct store_job *j)
 {
     struct probe *p = container_of(j, struct probe, job);
     struct node *n = p->node;
     struct read_hang *h = n->read_hang;
     const struct msg_reads_work m = {p->gid};
-    const uint64_t took_us = (n->env.mono_ns(n->env.ctx) - p->began_ns) / 1000 + 1;
-    h->probe_us = p->err == 0 ? took_us : 0;
-    h->probe_again = n->now + TICKS(PROBE_PAUSE * MIN(took_us / 1000, PROBE_MS));
     /* Another read may be on its way to counting as hung. */
     const uint64_t oldest = h->read != 0 || h->hangs ? MIN(h->since, p->began) : p->began;
     if (p->err == 0 && n->now - oldest <= TICKS(PROBE_MS) && !n->ending)
         CONN_ANSWER(n, p->token, reads_work, 0, &m);
+    const int err = p->err;
     g_ptr_array_remove_fast(h->probes, p);
+    if (h->series.goes_on && h->series.gid == m.gid)
+        series_continue(n, err);
 }
 
 static bool is_probing(const struct read_hang *h, uint32_t gid)
@@ -110,7 +120,6 @@ static void probe_begin(const struct group *g, uint64_t token)
         .dir = g_strdup(g->dir),
         .token = token,
         .began = n->now,
-        .began_ns = n->env.mono_ns(n->env.ctx),
     };
     g_ptr_array_add(n->read_hang->probes, p);
     n->env.stores->submit_read(n->env.stores, &p->job, true);
@@ -127,6 +136,8 @@ int serve_read_probe(struct conn *c, uint64_t id, struct bytes body)
     return 0;
 }
 
+/* --- a series --------------------------------------------------------------------------------- */
+
 /* A store with little data would be read too quickly. NULL: none is open. */
 static const struct group *largest_group(const struct node *n)
 {
@@ -141,16 +152,42 @@ static const struct group *largest_group(const struct node *n)
     return largest;
 }
 
-uint64_t read_probe_us(struct node *n)
+static void series_probe(struct node *n)
 {
-    const struct read_hang *h = n->read_hang;
-    const struct group *g = largest_group(n);
-    if (h->probes->len > 0)
-        return MAX(h->probe_us,
-                   (n->now - ((const struct probe *)h->probes->pdata[0])->began) * TICK_MS * 1000);
-    if (g && n->now >= h->probe_again)
+    struct series *s = &n->read_hang->series;
+    const struct group *g = node_group(n, s->gid);
+    if (g && !n->ending)
         probe_begin(g, 0);
-    return n->now < h->probe_again + TICKS(PROBE_MS) ? h->probe_us : 0;
+    s->goes_on = is_probing(n->read_hang, s->gid);
+}
+
+static void series_continue(struct node *n, int err)
+{
+    struct series *s = &n->read_hang->series;
+    s->ended_ns = n->env.mono_ns(n->env.ctx);
+    s->n_ended++;
+    if (err < 0)
+        s->goes_on = false;
+    else if (s->n_ended < SERIES_MAX)
+        series_probe(n);
+}
+
+void read_probes_begin(struct node *n)
+{
+    const struct group *g = largest_group(n);
+    if (!g)
+        return;
+    n->read_hang->series =
+        (struct series){.goes_on = true, .gid = g->gid, .began_ns = n->env.mono_ns(n->env.ctx)};
+    series_probe(n);
+}
+
+uint64_t read_probes_end(struct node *n)
+{
+    const struct series s = n->read_hang->series;
+    n->read_hang->series = (struct series){0};
+    const uint64_t end_ns = s.n_ended > 0 ? s.ended_ns : n->env.mono_ns(n->env.ctx);
+    return s.goes_on ? (end_ns - s.began_ns) / 1000 / MAX(s.n_ended, 1) + 1 : 0;
 }
 
 /* --- the node --------------------------------------------------------------------------------- */

@@ -27,9 +27,10 @@ void read_hang_finish(struct node *n);
 void read_hang_house(struct node *n);
 /* For how long reads have hung; 0: they do not. */
 uint64_t read_hang_ms(const struct node *n);
-/* What a probe of this node's disk takes; 0: not known yet. Repeated calls keep that up to date, with a twentieth of
- * the disk's time at most. */
-uint64_t read_probe_us(struct node *n);
+/* Between these two calls, one probe of this node's disk follows the other. The second returns their mean time in
+ * microseconds, or 0 if one has failed. */
+void read_probes_begin(struct node *n);
+uint64_t read_probes_end(struct node *n);
 
 int serve_read_probe(struct conn *c, uint64_t id, struct bytes body);
 int serve_reads_work(struct conn *c, uint64_t id, struct bytes body);

@@ -4,18 +4,14 @@
 #include "cluster/node/member/fitness.h"
 #include "cluster/node/part.h"
 #include "cluster/node/replica/read_hang.h"
+#include "cluster/node/slow/disk_judge.h"
+#include "cluster/node/slow/sorted.h"
 #include "cluster/node/slow/verdict.h"
 
 #define TICK_US         (TICK_MS * UINT64_C(1000))
-#define SLOW_LOG_US     50000
-#define SLOW_READ_US    15000           /* more than the seek of a hard disk */
-#define BUSY_READ_US    UINT64_C(50000) /* a stream of shorter reads explains slow log writes */
-#define SMALL_BYTES     KIB(64) /* the time of a smaller write does not depend on its size */
-#define PROBE_READS     2       /* large ones, in a probe */
-#define TRANSFER_BYTES  MIB(4)  /* of state transfers in a period keep a disk busy */
-#define LOG_STRIKES     8
-#define READ_STRIKES    4
-#define IDLE_PERIODS    3 /* without a log write, after which its figures are dropped */
+#define PROBE_READS     2      /* large ones, in one of read_hang.h's probes */
+#define TRANSFER_BYTES  MIB(4) /* of state transfers in a period keep a disk busy */
+#define IDLE_PERIODS    3      /* without a log write, after which its figures are dropped */
 #define PATIENCE_MAX_MS 10000
 #define HUNG_MS         3000 /* for the status, however slow the writes before were */
 #define NEAR_US         5000 /* the round trip within one site */
@@ -27,55 +23,18 @@ struct period {
     uint64_t reads_ended;
 };
 
-struct strikes {
-    unsigned count; /* bad periods less good ones */
-    bool has_ended; /* a write or read, in a bad period since the count was 0 */
-};
-
 struct slow_disk {
     struct period period;
-    uint64_t log_us, log_bytes, log_rate, sync_us, read_us; /* link/report.h */
-    uint64_t log_jitter_us;                                 /* likewise */
+    uint64_t log_us, log_bytes, log_rate, sync_us; /* link/report.h */
+    uint64_t log_jitter_us;                        /* likewise */
     uint64_t last_write_us;
     uint64_t longest_ended_us; /* of recent log writes; it fades */
     unsigned idle_periods;
-    bool wants_read_time;
     uint64_t oldest_read, reads_ended; /* the stores', at the last tick */
     uint64_t read_wait;                /* ticks for which reads have waited, and none has ended */
-    struct strikes log_strikes, read_strikes;
+    struct log_judge log;
+    struct read_judge reads;
 };
-
-/* The figures of several nodes, in ascending order. */
-struct sorted {
-    uint64_t values[NODES_MAX];
-    unsigned n;
-};
-
-static void sorted_add(struct sorted *s, uint64_t value)
-{
-    unsigned at = s->n++;
-    for (; at > 0 && s->values[at - 1] > value; at--)
-        s->values[at] = s->values[at - 1];
-    s->values[at] = value;
-}
-
-/* The value that most of them do not exceed. */
-static uint64_t sorted_majority(const struct sorted *s)
-{
-    return s->values[s->n / 2];
-}
-
-/* True: this period gives the verdict. One stalled write does not: the disk must still be slow after it. */
-static bool strike(struct strikes *s, bool is_bad, uint64_t ended, unsigned limit)
-{
-    if (is_bad)
-        s->count += s->count < limit;
-    else
-        s->count -= s->count > 0;
-    const bool is_slow = s->count == limit && s->has_ended;
-    s->has_ended = s->count > 0 && (s->has_ended || (is_bad && ended > 0));
-    return is_slow;
-}
 
 /* --- reads ------------------------------------------------------------------------------------ */
 
@@ -103,33 +62,6 @@ static uint64_t read_time_us(const struct period *p)
     return MAX(mean, 2 * TICK_US * p->read_waits / p->read_ticks);
 }
 
-static void judge_reads(struct node *n)
-{
-    struct slow_disk *d = n->slow_disk;
-    const uint64_t own = read_time_us(&d->period);
-    struct sorted others = {0};
-    unsigned linked = 0;
-    bool is_asked = false;
-    for (unsigned i = 0; i < n->n_peers; i++) {
-        const struct msg_node_report *r = report_fresh(n, n->peers[i]);
-        linked += n->peers[i]->link != NULL;
-        is_asked |= r->wants_read_time;
-        if (r->read_us > 0)
-            sorted_add(&others, r->read_us);
-    }
-    const uint64_t probe_us = is_asked ? read_probe_us(n) : 0;
-    d->read_us = probe_us > 0 ? MAX(probe_us / PROBE_READS + 1, own) : 0;
-    /* Reads that may wait behind log writes are left to the verdict on those, unless they are nearly short enough to
-     * prevent that one. */
-    const bool is_long = own >= SLOW_READ_US && (own >= 2 * d->log_us || own < 2 * BUSY_READ_US);
-    d->wants_read_time = is_long;
-    if (d->period.read_ticks == 0 || (is_long && 2 * others.n <= linked))
-        return;
-    const bool is_bad = is_long && own >= SLOW_FACTOR * sorted_majority(&others);
-    if (strike(&d->read_strikes, is_bad, d->period.reads_ended, READ_STRIKES))
-        verdict_give(n, SLOW_READS, own, sorted_majority(&others));
-}
-
 /* --- the log ---------------------------------------------------------------------------------- */
 
 void slow_disk_count_write(struct node *n, uint64_t took_us, uint64_t bytes)
@@ -142,7 +74,7 @@ void slow_disk_count_write(struct node *n, uint64_t took_us, uint64_t bytes)
     const uint64_t step_us = MAX(took_us, d->last_write_us) - MIN(took_us, d->last_write_us);
     d->log_jitter_us = (7 * d->log_jitter_us + step_us) / 8;
     d->last_write_us = took_us;
-    if (bytes < SMALL_BYTES)
+    if (bytes < SMALL_WRITE_BYTES)
         d->sync_us = (3 * d->sync_us + took_us) / 4;
 }
 
@@ -173,31 +105,35 @@ static uint64_t transferred_bytes(const struct node *n)
     return n->counters.snapshot_bytes_sent + n->counters.snapshot_bytes_received;
 }
 
-/* How long that node would take for a write of so many bytes. The sync's share does not grow with them. */
-static uint64_t scaled_log_us(const struct msg_node_report *r, uint64_t bytes)
-{
-    const uint64_t theirs = MAX(r->log_bytes, SMALL_BYTES);
-    /* If all its writes are small, nothing is known of its bandwidth. */
-    const uint64_t fixed_us = r->log_bytes > SMALL_BYTES ? MIN(r->sync_us, r->log_us) : 0;
-    return fixed_us + (r->log_us - fixed_us) * MAX(bytes, theirs) / theirs;
-}
+/* --- the end of a period ---------------------------------------------------------------------- */
 
-static void judge_log(struct node *n)
+static void judge_period(struct node *n)
 {
     struct slow_disk *d = n->slow_disk;
-    struct sorted others = {0};
-    for (unsigned i = 0; i < n->n_peers; i++) {
-        const struct msg_node_report *r = report_fresh(n, n->peers[i]);
-        if (r->log_us > 0 && MAX(r->log_rate, SMALL_BYTES) >= d->log_rate / 2)
-            sorted_add(&others, scaled_log_us(r, d->log_bytes));
-    }
-    const uint64_t read_us = read_time_us(&d->period), theirs = sorted_majority(&others);
-    const bool is_busy = (read_us > 0 && read_us < BUSY_READ_US) ||
-                         transferred_bytes(n) - d->period.transferred_before >= TRANSFER_BYTES;
-    const bool is_bad = others.n > 0 && d->log_us >= MAX(SLOW_LOG_US, SLOW_FACTOR * theirs) &&
-                        (!is_busy || n->slow_parts >> SLOW_DISK & 1);
-    if (strike(&d->log_strikes, is_bad, d->period.log_writes, LOG_STRIKES))
-        verdict_give(n, SLOW_DISK, d->log_us, theirs);
+    const struct period *p = &d->period;
+    const bool has_logged = average_log(n);
+    const struct disk_figures own = {
+        .log_us = d->log_us,
+        .log_bytes = d->log_bytes,
+        .log_rate = d->log_rate,
+        .log_has_ended = p->log_writes > 0,
+        .read_us = read_time_us(p),
+        .has_read = p->read_ticks > 0,
+        .read_has_ended = p->reads_ended > 0,
+        .probe_us = d->reads.probes ? (read_probes_end(n) + PROBE_READS - 1) / PROBE_READS : 0,
+        .has_transfer = transferred_bytes(n) - p->transferred_before >= TRANSFER_BYTES,
+    };
+    struct disk_peers peers = {0};
+    for (unsigned i = 0; i < n->n_peers; i++)
+        if (n->peers[i]->link)
+            peers.reports[peers.n++] = report_fresh(n, n->peers[i]);
+    if (has_logged)
+        verdict_take(n, SLOW_DISK,
+                     disk_judge_log(&d->log, &own, &peers, verdict_holds(n, SLOW_DISK)));
+    verdict_take(n, SLOW_READS,
+                 disk_judge_reads(&d->reads, &own, &peers, verdict_holds(n, SLOW_READS)));
+    if (d->reads.probes)
+        read_probes_begin(n);
 }
 
 /* --- groups ----------------------------------------------------------------------------------- */
@@ -287,9 +223,7 @@ void slow_disk_tick(struct node *n)
     n->log_patience = MIN(patience_ticks(d->longest_ended_us), (unsigned)TICKS(HUNG_MS));
     if (n->now % NODE_REPORT_TICKS != 0)
         return;
-    if (average_log(n))
-        judge_log(n);
-    judge_reads(n);
+    judge_period(n);
     if (node_log_ticks(n) < NODE_REPORT_TICKS) /* a long write is compared with those before it */
         d->longest_ended_us = d->longest_ended_us * 3 / 4;
     d->period = (struct period){.transferred_before = transferred_bytes(n)};
@@ -310,8 +244,8 @@ struct msg_node_report slow_disk_figures(const struct node *n)
         .longest_log_us = narrow(MAX(d->longest_ended_us, node_log_ticks(n) * TICK_US)),
         .sync_us = narrow(d->sync_us),
         .log_jitter_us = narrow(d->log_jitter_us),
-        .read_us = narrow(d->read_us),
-        .wants_read_time = d->wants_read_time,
+        .read_us = narrow(d->reads.read_us),
+        .wants_read_time = d->reads.wants_read_time,
     };
 }
 

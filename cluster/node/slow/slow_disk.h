@@ -1,16 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * slow_disk.h - times this node's disk, and compares it with those of the others.
- *
- * Each period between two reports is good or bad, or says nothing. Several more bad ones than good ones give the
- * verdict. A disk that is only busy must not get it, since the load would follow the leaders to the next one.
- *
- * Log writes are bad if they take 50 ms, and SLOW_FACTOR times as long as most other nodes would take for their
- * size. Only nodes count that log at least half as much. They are good while the disk serves many reads or a
- * state transfer.
- *
- * Reads are timed from the end of one to the end of the next, which leaves out their queue. They are bad if that
- * takes 15 ms, and SLOW_FACTOR times as long as a probe of most other nodes' disks.
+ * slow_disk.h - times this node's log writes and reads, for its reports and for disk_judge.h.
  */
 #pragma once
 

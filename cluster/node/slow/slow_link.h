@@ -7,19 +7,7 @@
  * links to them and those between them sampled at the same time (sampler.h). Rates from earlier times would
  * condemn every node of a network that has just become slow.
  *
- * Two tests in a row must agree. The link to the nearest machine must be among the bad ones, or a thin line between
- * two sites would condemn every node.
- *
- * Slow: the links to most witnesses were full, while one between witnesses carried
- * SLOW_FACTOR times as much as this whole machine. So clients and other programs can only speak for a node.
- * Sending and receiving are tested apart.
- *
- * Lossy: the links to most witnesses lose 1% of their packets, and SLOW_FACTOR times as many as one between
- * witnesses. Congestion loses packets, too, so a busy direction counts only if both directions lose 3%, and
- * the witnesses are made busy as well.
- *
- * The first test only watches the ordinary traffic. But a slow leader leaves the other links idle, so the next one
- * may need padding. It gets that only up to about 100 Mbit/s, and again only after 30 s or if the rate has halved.
+ * link_judge.h says what a test shows. While a verdict holds, the node checks its link every 15 s.
  */
 #pragma once
 

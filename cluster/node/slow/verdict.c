@@ -2,61 +2,73 @@
 #include "cluster/node/slow/verdict.h"
 #include "cluster/node/link/peer.h"
 
-#define HOLD_TICKS    TICKS(60000)
-#define DOUBLINGS_MAX 5U
-
 struct verdicts {
-    struct {
-        uint64_t own, others;
-        uint64_t given_at, until; /* ticks; 0: never */
-        unsigned doublings;
-    } of[SLOW_PARTS];
+    struct verdict of[SLOW_PARTS];
 };
 
-static bool holds(const struct node *n, enum slow_part part)
+bool verdict_holds(const struct node *n, enum slow_part part)
 {
-    return n->slow_parts >> part & 1;
+    return n->verdicts->of[part].holds;
 }
 
 static struct slow_verdict describe(const struct node *n, enum slow_part part)
 {
-    const typeof(n->verdicts->of[0]) *v = &n->verdicts->of[part];
+    const struct verdict *v = &n->verdicts->of[part];
     return (struct slow_verdict){(uint8_t)part, v->own, v->others,
-                                 (uint32_t)((n->now - v->given_at) / HOUSE_TICKS)};
+                                 (uint32_t)((n->now * TICK_MS - v->found_ms) / 1000)};
 }
 
-void verdict_give(struct node *n, enum slow_part part, uint64_t own, uint64_t others)
+static void announce(struct node *n, enum slow_part part, enum verdict_change change)
 {
-    typeof(n->verdicts->of[0]) *v = &n->verdicts->of[part];
-    v->own = MAX(own, 1); /* a counter of 0 means no verdict */
-    v->others = others;
-    v->given_at = n->now;
-    if (!holds(n, part)) {
-        const bool is_relapse = v->until > 0 && n->now - v->until < HOLD_TICKS << DOUBLINGS_MAX;
+    static const char *const reasons[] = {
+        [VERDICT_EXPIRED] = "it has not been found slow again",
+        [VERDICT_RECOVERED] = "it is like those of the other nodes again",
+        [VERDICT_ONLY_BUSY] = "it was only busy",
+        [VERDICT_OUTVOTED] = "other nodes have been found as slow",
+    };
+    if (change == VERDICT_GIVEN) {
         const struct slow_verdict verdict = describe(n, part);
         g_autofree char *text = slow_verdict_text(&verdict);
+        n->slow_parts |= 1U << part;
         node_log(n, LOG_WARN, "slow part=%s: %s", slow_part_name(part), text);
-        v->doublings = is_relapse ? MIN(v->doublings + 1, DOUBLINGS_MAX) : 0;
+    } else if (change != VERDICT_SAME) {
+        n->slow_parts &= ~(1U << part);
+        node_log(n, LOG_INFO, "slow-ended part=%s: %s", slow_part_name(part), reasons[change]);
     }
-    v->until = n->now + (HOLD_TICKS << v->doublings);
-    n->slow_parts |= 1U << part;
+}
+
+void verdict_take(struct node *n, enum slow_part part, struct finding f)
+{
+    announce(n, part, verdict_plan_finding(&n->verdicts->of[part], f, n->now * TICK_MS));
+}
+
+static struct verdict_peers count_peers(const struct node *n, enum slow_part part)
+{
+    struct verdict_peers peers = {0};
+    for (unsigned i = 0; i < n->n_peers; i++) {
+        const struct report *r = report_latest(n->peers[i]);
+        peers.n += n->peers[i]->link != NULL;
+        const uint64_t most_age_ms = (r->verdicts[part].age_s + UINT64_C(1)) * 1000;
+        peers.n_later += (r->slow_parts >> part & 1) &&
+                         n->verdicts->of[part].found_ms + most_age_ms < r->at * TICK_MS;
+    }
+    return peers;
 }
 
 void verdicts_tick(struct node *n)
 {
-    for (enum slow_part part = 0; part < SLOW_PARTS; part++) {
-        if (!holds(n, part) || n->now < n->verdicts->of[part].until)
-            continue;
-        n->slow_parts &= ~(1U << part);
-        node_log(n, LOG_INFO, "slow-ended part=%s", slow_part_name(part));
-    }
+    for (enum slow_part part = 0; part < SLOW_PARTS; part++)
+        if (verdict_holds(n, part))
+            announce(n, part,
+                     verdict_plan_review(&n->verdicts->of[part], count_peers(n, part),
+                                         n->now * TICK_MS));
 }
 
 uint32_t verdicts_list(const struct node *n, struct slow_verdict ret[SLOW_PARTS])
 {
     uint32_t count = 0;
     for (enum slow_part part = 0; part < SLOW_PARTS; part++)
-        if (holds(n, part))
+        if (verdict_holds(n, part))
             ret[count++] = describe(n, part);
     return count;
 }
@@ -77,7 +89,7 @@ uint32_t verdict_counters(struct node *n, struct counter *ret, uint32_t count, u
 {
     struct arena *a = &n->scratch;
     for (enum slow_part part = 0; part < SLOW_PARTS; part++)
-        if (holds(n, part))
+        if (verdict_holds(n, part))
             count = add_counters(a, "", describe(n, part), ret, count, max);
     for (unsigned i = 0; i < n->n_peers; i++) {
         const struct report *r = report_latest(n->peers[i]);
@@ -95,6 +107,8 @@ uint32_t verdict_counters(struct node *n, struct counter *ret, uint32_t count, u
 void verdicts_init(struct node *n)
 {
     n->verdicts = g_new0(struct verdicts, 1);
+    for (enum slow_part part = 0; part < SLOW_PARTS; part++)
+        n->verdicts->of[part].part = part;
 }
 
 void verdicts_finish(struct node *n)

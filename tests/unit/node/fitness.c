@@ -7,7 +7,7 @@
 
 static void slow_down(struct scene *s, unsigned id, enum slow_part part)
 {
-    verdict_give(s->c->nodes[id - 1].node, part, 400, 1);
+    verdict_take(s->c->nodes[id - 1].node, part, (struct finding){FOUND_SLOW, 400, 1});
     cluster_run(s->c, 2);
 }
 
@@ -129,7 +129,7 @@ TEST(a_leadership_is_not_moved_to_a_slow_node)
 TEST(a_follower_that_is_drained_or_has_a_slow_disk_sends_readers_to_the_leader)
 {
     struct scene *s = three();
-    slow_down(s, s->a, SLOW_READS);
+    slow_down(s, s->a, SLOW_DISK);
     drain(s, s->b);
     cluster_run(s->c, HOUSE_TICKS);
     assert_int_equal(get_at(s, s->a, "k1"), ERR_NOT_LEADER);
@@ -140,9 +140,9 @@ TEST(a_follower_that_is_drained_or_has_a_slow_disk_sends_readers_to_the_leader)
 TEST(a_follower_with_a_slow_disk_serves_reads_if_the_leader_is_slow_too)
 {
     struct scene *s = three();
-    slow_down(s, s->a, SLOW_READS);
-    slow_down(s, s->b, SLOW_READS);
-    slow_down(s, s->leader, SLOW_READS);
+    slow_down(s, s->a, SLOW_DISK);
+    slow_down(s, s->b, SLOW_DISK);
+    slow_down(s, s->leader, SLOW_DISK);
     cluster_run(s->c, HOUSE_TICKS);
     assert_int_equal(get_at(s, s->a, "k1"), 0);
     cluster_destroy(s->c);

@@ -46,6 +46,15 @@ test('node_heal_plan',
     include_directories: root, implicit_include_directories: false,
     dependencies: [base_dep, t_dep]),
   suite: 'unit')
+slow_judges = files('../../../cluster/node/slow/disk_judge.c', '../../../cluster/node/slow/link_judge.c',
+  '../../../cluster/node/slow/verdict_plan.c')
+foreach name : ['disk_judge', 'link_judge', 'verdict_plan']
+  test('node_' + name,
+    executable('node_' + name, name + '.c', slow_judges,
+      include_directories: root, implicit_include_directories: false,
+      dependencies: [base_dep, t_dep]),
+    suite: 'unit')
+endforeach
 # The host around the node: sockets, TLS, logging.
 foreach name : ['log_gate', 'net_uv']
   test('host_' + name,
