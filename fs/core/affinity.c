@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Keeps what changes together in one group, where a transaction needs no two-phase commit: a file's
- * inode with its directory, and its first stripe with its inode.
+ * Keeps what changes together in one group, where a transaction needs no two-phase commit: an inode
+ * with its directory, and a file's first stripe with its inode.
  *
  * These are preferences. Any shard and any place is correct, and shards may move apart later. A mount has none for a
  * group to which it has written more than its share, or while a disk is nearly full. Nor has a task's volume, which
@@ -17,6 +17,11 @@
 #define DRAWS_MAX   (8 * GROUPS_MAX)
 /* The first blocks of a file go where its inode is, however loaded that group is by then. */
 #define UNFILLED_MAX (SLACK_BYTES / FS_INODE_STRIPE)
+/* Each node of so small a cluster stores everything anyway. In a larger one, a tree in one group leaves nodes idle. */
+#define SMALL_CLUSTER 3
+/* A mount that makes more directories without writing a file probably prepares them for other machines. Their load
+ * would never count against its share. */
+#define EMPTY_DIRS_MAX 8
 
 void affinity_note_write(struct volume *v, unsigned shard, uint64_t bytes)
 {
@@ -26,6 +31,7 @@ void affinity_note_write(struct volume *v, unsigned shard, uint64_t bytes)
 
 void affinity_note_fill(struct volume *v)
 {
+    v->core->dirs_since_fill = 0;
     unsigned n = v->core->unfilled;
     while (n > 0 && !atomic_compare_exchange_weak(&v->core->unfilled, &n, n - 1))
         ;
@@ -86,6 +92,15 @@ unsigned affinity_shard(struct volume *v, fs_ino dir, unsigned hashed, uint64_t 
             return shard;
     }
     return hashed;
+}
+
+unsigned affinity_dir_shard(struct volume *v, fs_ino dir, unsigned hashed, uint64_t seed)
+{
+    uint32_t ids[SMALL_CLUSTER + 1];
+    if (client_nodes(v->client, ids, ARRAY_LEN(ids)) > SMALL_CLUSTER ||
+        v->core->dirs_since_fill++ >= EMPTY_DIRS_MAX)
+        return hashed;
+    return affinity_shard(v, dir, hashed, seed);
 }
 
 bool affinity_is_home(struct volume *v, struct content c)

@@ -253,7 +253,8 @@ bool volume_get_writeback(struct volume *v, struct writeback_stats *ret); /* fal
 /* --- ino.c --- */
 /* An inode number that was never used, for a transaction that also changes `parent`. It lies in that one's
  * shard if `shard` says so. Any other is a preference. NO_SHARD: by affinity_shard. For a directory, BESIDE_PARENT
- * prefers the parent's and ANY_SHARD a hashed one; both prefer a shard that is led from this machine. */
+ * prefers the parent's and ANY_SHARD that of affinity_dir_shard; both prefer a shard that
+ * is led from this machine. */
 #define NO_SHARD      UINT_MAX
 #define BESIDE_PARENT (UINT_MAX - 1)
 #define ANY_SHARD     (UINT_MAX - 2)
@@ -273,6 +274,8 @@ void affinity_note_write(struct volume *v, unsigned shard, uint64_t bytes);
 void affinity_note_fill(struct volume *v);
 /* The shard for a new inode that belongs with `dir`: `hashed`, or one of dir's group, chosen evenly by `seed`. */
 unsigned affinity_shard(struct volume *v, fs_ino dir, unsigned hashed, uint64_t seed);
+/* The same for a subdirectory. */
+unsigned affinity_dir_shard(struct volume *v, fs_ino dir, unsigned hashed, uint64_t seed);
 /* Whether the first stripe lies in the group of the inode. */
 bool affinity_is_home(struct volume *v, struct content c);
 /* A place for which that holds. 0: that group is not preferred. */

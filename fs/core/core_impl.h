@@ -40,6 +40,7 @@ struct core_state {
     uint64_t dirs, shard_dirs[SHARDS_MAX];
     _Atomic uint64_t written_bytes;           /* of file data */
     _Atomic unsigned unfilled;                /* files that affinity_shard has moved, less fills */
+    _Atomic uint64_t dirs_since_fill;         /* calls of affinity_dir_shard */
     struct group_load groups[GROUPS_MAX + 1]; /* by client_group */
 
     struct disks *disks;    /* volume.lock: NULL until the first use, then constant */

@@ -53,6 +53,8 @@ static unsigned choose_shard(struct volume *v, fs_ino parent, unsigned wanted)
     unsigned hashed = schema_dir_shard(ino_mount(core->inos.next), core->inos.next, v->shards);
     if (wanted != BESIDE_PARENT && wanted != ANY_SHARD)
         return wanted == NO_SHARD ? affinity_shard(v, parent, hashed, core->inos.next) : wanted;
+    if (wanted == ANY_SHARD && parent != FS_ROOT)
+        hashed = affinity_dir_shard(v, parent, hashed, core->inos.next);
     bool beside = wanted == BESIDE_PARENT && is_below_share(v, ino_shard(parent));
     unsigned shard = prefer_local_leader(v, beside ? ino_shard(parent) : hashed, hashed);
     core->shard_dirs[shard]++;

@@ -272,6 +272,23 @@ static int run_creation(struct volume *v, struct txn *t, struct inode *parent,
     return rc;
 }
 
+/* The next call probably looks for a name in a new directory. Write-back knows that there is none, and a two-phase
+ * commit promises nothing. */
+static bool lists_at_creation(struct volume *v, const struct inode *parent, const struct inode *n)
+{
+    return S_ISDIR(n->mode) && !volume_has_log(v) &&
+           shards_are_together(v, ino_shard(parent->ino), ino_shard(n->ino));
+}
+
+/* Appends a scan of a new directory's names. It finds none, but the reply promises what was read. */
+static struct cache_ask txn_list_new(struct volume *v, struct txn *t, fs_ino dir)
+{
+    struct key lo, hi;
+    range_dentries(dir, 0, &lo, &hi);
+    txn_scan(t, key_view(&lo), key_view(&hi), 1, true);
+    return cache_ask_list(v->cache, dir);
+}
+
 /* One try. *parent is read anew when it had changed. 0; 1: look again; or an errno. */
 static int make_once(struct volume *v, struct inode *parent, const char *name,
                      const struct volume_caller *who, const struct making *what, struct inode *n)
@@ -286,7 +303,12 @@ static int make_once(struct volume *v, struct inode *parent, const char *name,
     txn_put_inode(&t, n);
     n->tail = BYTES_NONE;
     put_dentry(v, &t, parent->ino, name, n);
+    const bool lists = lists_at_creation(v, parent, n);
+    const struct cache_ask ask = lists ? txn_list_new(v, &t, n->ino) : (struct cache_ask){0};
     rc = run_creation(v, &t, parent, n);
+    if (rc == 0 && lists)
+        cache_put_page(v->cache, ask, t.promise, clock_boot_ns(), n->ino,
+                       &(struct cache_page){.last = UINT64_MAX});
     struct inode existing;
     if ((rc == -EDQUOT || rc == -EACCES) && name_get(v, parent->ino, name, &existing) == 0)
         return -EEXIST;

@@ -647,10 +647,12 @@ void fake_disk(struct fake_cluster *k, uint64_t total, uint64_t free, uint64_t r
     pthread_mutex_unlock(&k->lock);
 }
 
-unsigned client_nodes(struct client *c UNUSED, uint32_t *ret_ids, unsigned max UNUSED)
+unsigned client_nodes(struct client *c, uint32_t *ret_ids, unsigned max)
 {
-    ret_ids[0] = 1;
-    return 1;
+    const unsigned n = MIN(MAX(c->k->nodes, 1), max);
+    for (unsigned i = 0; i < n; i++)
+        ret_ids[i] = i + 1;
+    return n;
 }
 
 int client_learn_nodes(struct client *c UNUSED, uint32_t node UNUSED,

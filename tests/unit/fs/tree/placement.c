@@ -98,6 +98,70 @@ TEST(so_is_what_many_short_lived_mounts_add_to_one_directory)
     pair_end(&w);
 }
 
+/* How many of 100 subdirectories lie in the group of their parent. */
+static unsigned count_in_group(unsigned nodes, bool below_root, bool fills)
+{
+    struct pair w = begin();
+    fake_spread(w.k, nodes);
+    const fs_ino top = below_root ? FS_ROOT : make_dir(w.a.v, FS_ROOT, "top");
+    unsigned n = 0;
+    for (unsigned i = 0; i < 100; i++) {
+        const fs_ino dir = numbered_dir(w.a.v, top, i);
+        n += shards_are_together(w.a.v, ino_shard(dir), ino_shard(top));
+        if (!fills)
+            continue;
+        struct volume_file *f = open_file(w.a.v, make_file(w.a.v, dir, "f"), O_WRONLY);
+        put(f, "text", 0);
+        volume_file_close(f);
+    }
+    pair_end(&w);
+    return n;
+}
+
+TEST(on_three_nodes_many_subdirectories_stay_in_the_group_of_their_parent)
+{
+    assert_int_equal(count_in_group(3, false, true), 100);
+}
+
+TEST(those_of_the_root_and_those_on_more_nodes_are_spread_over_the_groups)
+{
+    assert_in_range(count_in_group(3, true, true), 25, 80);
+    assert_in_range(count_in_group(4, false, true), 25, 80);
+}
+
+TEST(so_are_those_that_a_mount_leaves_for_others_to_fill)
+{
+    assert_in_range(count_in_group(3, false, false), 25, 80);
+}
+
+TEST(a_new_directory_is_known_to_be_empty_until_another_mount_fills_it)
+{
+    mounts_promises = PROMISE_ALL;
+    struct pair w = begin();
+    const fs_ino dir = make_dir(w.a.v, make_dir(w.a.v, FS_ROOT, "top"), "new");
+    const unsigned reads = fake_reads(w.a.client);
+    assert_int_equal(find(w.a.v, dir, "f"), 0);
+    assert_int_equal(fake_reads(w.a.client), reads);
+    const fs_ino made = make_file(w.b.v, dir, "f");
+    assert_int_equal(find(w.a.v, dir, "f"), made);
+    pair_end(&w);
+}
+
+static void fill_new(void *mount)
+{
+    struct volume *v = ((struct mount *)mount)->v;
+    make_file(v, find(v, find(v, FS_ROOT, "top"), "new"), "f");
+}
+
+TEST(a_file_is_found_that_another_mount_made_before_mkdir_had_its_answer)
+{
+    struct pair w = begin();
+    const fs_ino top = make_dir(w.a.v, FS_ROOT, "top");
+    fake_after_write_by(w.a.client, pthread_self(), fill_new, &w.b);
+    assert_string_equal(names_in(w.a.v, make_dir(w.a.v, top, "new")), "f");
+    pair_end(&w);
+}
+
 /* The most that a shard gets of `n` directories, and how many go to the first two, which are local. */
 static unsigned place_with_local_leader(unsigned n, unsigned *ret_local)
 {
