@@ -10,10 +10,10 @@
  * cluster as long as it takes unless the thread's cancel (volume_thread_cancel) fires: then -EINTR,
  * and the operation may still happen, once.
  *
- * Consistency (README.md has more): names and attributes are linearizable over all mounts. Data
- * written through a handle sits in the volume's write buffer and is seen by every handle of this
- * volume at once; flush, fsync and close make it durable and visible elsewhere, and report a final
- * error of the flush once per handle.
+ * Consistency (README.md has more): names and attributes are linearizable over all mounts, except
+ * with volume_caller.is_writer. Data written through a handle sits in the volume's write buffer and is
+ * seen by every handle of this volume at once; flush, fsync and close make it durable and visible
+ * elsewhere, and report a final error of the flush once per handle.
  *
  * Sessions: the cluster ends that of a volume which it has not heard of for 30 s, and gives its
  * locks to others. Unless it is recovered (volume_options.recovers),
@@ -76,6 +76,9 @@ struct volume_caller {
      * its new files. Borrowed. */
     const struct id_ranges *possible_groups;
     bool may_be_mapped; /* an ID-mapped mount may give it the file permissions of other IDs */
+    /* It has buffered data of the file whose attributes it changes. If that file is new and private, the change may
+     * then be buffered too, and is stored or lost with the data. */
+    bool is_writer;
     /* Its privileges. Only the functions of fs/acl/capability.h read these. */
     bool capable; /* all of them: raftfs itself, or root where there is no process to ask */
     uint64_t refused, granted, presumed;

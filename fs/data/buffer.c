@@ -83,6 +83,7 @@ static void write_in_block(struct buffer *b, const uint8_t *p, uint32_t n, uint6
 void buffer_write(struct buffer *b, const void *p, size_t n, uint64_t off)
 {
     b->only_awaited_pages = false;
+    b->attrs.sets_mtime = false;
     const uint8_t *from = p;
     if (!b->extents)
         b->extents = g_array_new(FALSE, FALSE, sizeof(struct extent));
@@ -141,6 +142,7 @@ uint64_t buffer_end(const struct buffer *b)
 /* b has got the data of `from`. */
 static void inherit(struct buffer *b, struct buffer *from)
 {
+    ASSERT(!b->attrs.any && !from->attrs.any);
     b->plain |= from->plain;
     b->acknowledged |= from->acknowledged;
     b->only_awaited_pages &= from->only_awaited_pages;

@@ -22,6 +22,19 @@ struct write_waiter {
     int error;        /* of the first of those buffers that was not stored */
 };
 
+struct settable {
+    uint32_t mode, uid, gid;
+    uint64_t atime, mtime;
+};
+
+/* Changes of a new file's attributes that are stored with its data (pending_attrs.c). */
+struct pending_attrs {
+    bool any;
+    bool sets_mtime;        /* and no write has followed */
+    struct settable base;   /* as stored when the changes were made */
+    struct settable wanted;
+};
+
 struct buffer {
     GArray *extents; /* struct extent; NULL: empty */
     uint64_t bytes;  /* memory held: what the limits count */
@@ -31,6 +44,7 @@ struct buffer {
     bool only_awaited_pages; /* it holds only pages of mappings, whose WRITEs are still unanswered */
     bool touch;      /* the file's change time is to be set */
     bool indivisible; /* it holds a write that several transactions could tear */
+    struct pending_attrs attrs; /* a buffer that has any is never merged with another */
     GPtrArray *waiters; /* struct write_waiter, borrowed; they move with the data. NULL: none */
 };
 

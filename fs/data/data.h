@@ -314,7 +314,7 @@ void append_order_stop(struct volume *v); /* waits for its threads */
 void append_order_finish(struct volume *v);
 
 /* --- getattr.c --- */
-/* The inode with the size and times that its buffered writes give it. */
+/* The inode with the size and attributes that its buffers give it. */
 NODISCARD int getattr_settled(struct vnode *vn, struct inode *n);
 bool inode_has_buffers(struct volume *v, fs_ino ino);
 /* Rises while a flush of the file advances, whichever thread runs it. It takes no lock. */
@@ -339,12 +339,16 @@ struct setattr {
     struct volume_file *rewriter; /* that truncates to 0, so the old contents are saved; or NULL */
     bool again;                   /* .. after a rollback: only if the file is unchanged since */
 };
-/* Flushes the inode and changes its attributes. s.which is not 0. */
+/* Flushes the inode and changes its attributes, unless the change can join the buffer. s.which is not 0. */
 NODISCARD int inode_setattr(struct volume *v, fs_ino ino, struct setattr s,
                             struct volume_attr *ret);
 /* Before a change of the data: removes file capabilities, and with `mode` (an unprivileged writer)
  * setuid and setgid. No request if there are none. */
 NODISCARD int inode_drop_privilege(struct vnode *vn, bool mode);
+
+/* --- pending_attrs.c --- */
+/* Whether its mode, owners or times may differ from those in its row, because a change of them is buffered. */
+bool inode_has_pending_attrs(struct volume *v, fs_ino ino);
 
 /* --- flush.c --- */
 enum flush_reason {

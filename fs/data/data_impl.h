@@ -127,6 +127,19 @@ void txn_setattr(struct txn *t, const struct inode *n, const struct setattr *s,
 /* Applies to n what that transaction did at this time. */
 void inode_take_setattr(struct inode *n, const struct setattr *s, uint64_t time);
 
+/* --- pending_attrs.c --- */
+/* For the holder of the flush slot: adds s to the dirty buffer. False: it must be stored now. */
+bool vnode_buffer_setattr(struct vnode *vn, const struct setattr *s);
+bool vnode_has_pending_attrs(struct vnode *vn);
+/* With vnode.lock held. *n is `stored` with the size and times of the buffered writes. */
+void vnode_overlay_pending_attrs(const struct vnode *vn, const struct inode *stored,
+                                 struct inode *n);
+/* What is left of p for a file that is stored as n. The result points to *values. A transaction that applies it
+ * must compare n's head and times. */
+struct setattr pending_attrs_resolve(const struct pending_attrs *p, const struct inode *n,
+                                     struct volume_attr *values);
+void txn_same_times(struct txn *t, const struct inode *n); /* compares n's atime and mtime */
+
 /* --- data.c --- */
 /* Reads [off, off + n) from the cluster. 0; 1: some blocks were absent and read as zeros; or an errno.
  * *near: as for data_read_small. */

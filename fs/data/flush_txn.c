@@ -202,8 +202,15 @@ static int finish_flush(struct vnode *vn, struct inode *n, const struct buffer *
     uint64_t appends = appended ? txn_only_appends(&t, n) : 0;
     block_count_write(y, &t, n->ino);
     txn_touch(&t, key);
-    if (vn->along) /* after the touch: its times count */
-        txn_setattr(&t, n, vn->along, MAX(n->size, end));
+    struct volume_attr values;
+    struct setattr pending, *along = vn->along;
+    if (b->attrs.any) {
+        pending = pending_attrs_resolve(&b->attrs, n, &values);
+        along = &pending;
+        txn_same_times(&t, n);
+    }
+    if (along) /* after the touch: its times count */
+        txn_setattr(&t, n, along, MAX(n->size, end));
     int rc = volume_run(vn->v, &t);
     if (rc == 0)
         rc = state_after(&t, end, reach, n);
@@ -213,9 +220,9 @@ static int finish_flush(struct vnode *vn, struct inode *n, const struct buffer *
         n->place = new_place;
     if (appended)
         n->entries = appends;
-    if (vn->along) {
-        inode_take_setattr(n, vn->along, t.reply.time);
-        vn->along->done = true;
+    if (along) {
+        inode_take_setattr(n, along, t.reply.time);
+        along->done = true;
     }
     block_count_end(y, &t, 1, n);
     pthread_mutex_lock(&vn->lock);
@@ -233,7 +240,7 @@ static bool take_next(struct vnode *vn, const struct inode *n)
     struct buffer *b = &vn->flushing;
     const uint64_t full = vn->v->data->buffer_inode_max;
     if (MIN(n->size, buffer_at(b, 0)->off) < FS_INODE_STRIPE || buffer_end(b) <= n->size ||
-        b->bytes > full)
+        b->bytes > full || b->attrs.any)
         return false;
     pthread_mutex_lock(&vn->lock);
     /* After a loss was reported, that of later writes would not be. */

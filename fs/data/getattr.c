@@ -5,6 +5,7 @@
 /* Lays what is buffered here over an inode; false if a flush ended since drops was read. */
 static bool overlay_attr(struct vnode *vn, uint64_t drops, struct inode *n)
 {
+    const struct inode stored = *n;
     pthread_mutex_lock(&vn->lock);
     bool valid = vn->drops == drops;
     if (buffer_count(&vn->dirty) || buffer_count(&vn->flushing)) {
@@ -14,6 +15,7 @@ static bool overlay_attr(struct vnode *vn, uint64_t drops, struct inode *n)
         n->mtime = (uint64_t)MAX((int64_t)n->mtime, (int64_t)vn->written_ns);
         n->ctime = (uint64_t)MAX((int64_t)n->ctime, (int64_t)vn->written_ns);
     }
+    vnode_overlay_pending_attrs(vn, &stored, n);
     if (vn->dirty.touch || vn->flushing.touch)
         n->ctime = (uint64_t)MAX((int64_t)n->ctime, (int64_t)vn->touched_ns);
     pthread_mutex_unlock(&vn->lock);

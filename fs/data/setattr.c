@@ -296,7 +296,9 @@ static int touch_later(struct vnode *vn, const struct setattr *s, struct inode *
     const unsigned head = VOLUME_MODE | VOLUME_UID | VOLUME_GID | (only_mode ? VOLUME_ACL : 0);
     uint8_t before[INODE_HEAD], after[INODE_HEAD];
     struct inode n;
+    /* The row is read last, or a flush of pending attributes could outdate it unnoticed. */
     if ((s->which & ~head) || !vnode_opens(vn) || volume_check_loss(vn->v) ||
+        vnode_has_pending_attrs(vn) ||
         cache_inode(vn->v->cache, clock_boot_ns(), vn->ino, NULL, &n) != CACHED_VALID)
         return 1;
     inode_head(&n, before);
@@ -328,6 +330,13 @@ static int vnode_setattr(struct vnode *vn, struct setattr s, struct volume_attr 
     rc = vnode_claim(vn);
     if (rc)
         return rc;
+    if (vnode_buffer_setattr(vn, &s)) {
+        vnode_release(vn);
+        rc = getattr_settled(vn, &n);
+        if (rc == 0)
+            inode_show(vn->v, &n, ret);
+        return rc;
+    }
     if (s.rewriter) {
         pthread_mutex_lock(&vn->lock);
         vn->rewriter = s.rewriter;

@@ -218,6 +218,7 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st UNUSED, i
         reply_setattr(&r, ino, which, volume_file_setattr(h->file, &r.who, which, &in, &out), &out);
         return;
     }
+    r.who.is_writer = barrier_join_writes(&r.barrier);
     err = permission_check_setattr(&r, ino, which, &in);
     if (err == 0)
         err = volume_setattr(r.d->volume, ino, &r.who, which, &in, &out);
@@ -431,6 +432,7 @@ static void op_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const 
         return;
     }
     allow_quota_admin(&r, name);
+    r.who.is_writer = acl_kind_of(name) == ACL_KIND_ACCESS && barrier_join_writes(&r.barrier);
     int err = synth_is(ino) ? -EOPNOTSUPP : permission_check_acl(&r, ino, name);
     request_error(&r,
                   err ? err : volume_setxattr(r.d->volume, ino, name, value, size, flags, &r.who));

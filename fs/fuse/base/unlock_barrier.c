@@ -516,18 +516,40 @@ void barrier_begin(struct unlock_barrier *b, struct barrier_request *r,
     pthread_mutex_unlock(&b->lock);
 }
 
+bool barrier_join_writes(struct barrier_request *r)
+{
+    struct unlock_barrier *b = r->barrier;
+    const uint64_t ino = r->h->nodeid;
+
+    if (r->h->pid == 0) /* the processes of other PID namespaces cannot be told apart */
+        return false;
+    pthread_mutex_lock(&b->lock);
+    const GList *l = b->ops->unstored(b->mount, ino, r->began_ns) ? b->writers.by_time.head : NULL;
+    for (; l; l = l->next) {
+        const struct writer *w = l->data;
+        if (w->ino != ino || w->process != r->process)
+            continue;
+        r->joined = b->ops->unstored(b->mount, ino, w->last_ns) ? w->handle : 0;
+        break;
+    }
+    pthread_mutex_unlock(&b->lock);
+    return r->joined != 0;
+}
+
 void barrier_end(struct barrier_request *r, bool aborted)
 {
     struct unlock_barrier *b = r->barrier;
     const struct fuse_in_header *h = r->h;
     const bool writes = h->opcode == FUSE_WRITE && !request_writes_pages(h);
 
-    if (!r->link.data && !writes && !is_close(h))
+    if (!r->link.data && !writes && !r->joined && !is_close(h))
         return;
     pthread_mutex_lock(&b->lock);
     r->is_abandoned |= aborted;
     if (writes)
         note_write(r, h->nodeid, request_handle(h));
+    if (r->joined)
+        note_write(r, h->nodeid, r->joined);
     if (h->opcode == FUSE_RELEASE)
         writers_close(&b->writers, request_handle(h));
     else if (h->opcode == FUSE_FLUSH)

@@ -85,6 +85,7 @@ struct barrier_request {
     bool has_locks;    /* the mount had, when it began */
     bool is_abandoned; /* it has had an early reply, or its process is ending */
     bool was_stored;   /* of a WRITE: its file had nothing buffered */
+    uint64_t joined;   /* the handle whose writes it counts among; or 0 */
     struct lineage lineage;
 };
 
@@ -92,6 +93,10 @@ struct barrier_request {
 void barrier_begin(struct unlock_barrier *b, struct barrier_request *r,
                    const struct fuse_in_header *h, enum request_kind kind);
 void barrier_end(struct barrier_request *r, bool aborted);
+
+/* Before a change of a file's attributes: whether its process has unstored writes to that file. If so, the change
+ * counts as another one, and may be buffered with them. */
+bool barrier_join_writes(struct barrier_request *r);
 
 /* Before a request takes effect that may release a lock or remove a name; others pass at once. After an error it must
  * do neither. -EINTR: it may be repeated. -EAGAIN, never for an F_UNLCK or RELEASE: the owner's ID still stands for the

@@ -21,6 +21,38 @@ TEST(an_unlock_stores_what_its_process_the_descendants_and_hidden_processes_have
     }
 }
 
+/* Whether it may be buffered. */
+static bool chmod_by(uint32_t pid)
+{
+    struct call c = call_of(FUSE_SETATTR, pid, OUTPUT);
+
+    T_OK(start(&c));
+    const bool joins = barrier_join_writes(&c.request);
+    barrier_end(&c.request, false);
+    return joins;
+}
+
+TEST(a_change_of_attributes_joins_only_unstored_writes_of_its_own_process)
+{
+    begin();
+    write_to(OTHER_OUTPUT, CHILD, 1);
+    write_to(OUTPUT, HIDDEN, 1);
+    write_to(OUTPUT, HOLDER, 1);
+    for (uint32_t pid = HIDDEN; pid < PROCESSES; pid++)
+        assert_int_equal(chmod_by(pid), pid == HOLDER);
+    w.buffered[OUTPUT] = 0;
+    assert_false(chmod_by(HOLDER));
+}
+
+TEST(an_unlock_stores_such_a_change_even_if_the_writes_came_before_the_lock)
+{
+    begin();
+    write_to(OUTPUT, HOLDER, 1);
+    T_OK(lock(F_WRLCK));
+    assert_true(chmod_by(HOLDER));
+    assert_true(stores_output(lock(F_UNLCK)));
+}
+
 TEST(so_do_a_downgrade_the_unlock_of_a_part_a_close_and_a_release)
 {
     write_under_lock(HOLDER);
