@@ -61,14 +61,12 @@ class OneDirectory(Workload):
 
 
 class Maildir(Workload):
+    makers = 1
+
     def step(self, n):
         draft, delivered = (f"{self.top}/{folder}/{self.rank}-{n}" for folder in (0, 1))
         save(draft)
         os.rename(draft, delivered)
-
-
-class CloseMaildir(Maildir):
-    makers = 1
 
 
 class OneFile(Workload):

@@ -7,13 +7,13 @@
 #   MOUNTS=12 PROCESSES=1 SYSTEMS=raftfs WORKLOADS=one_lock RUNS=1 sh tests/bench/crowd.sh
 #
 # MOUNTS is their number, 4 by default; PROCESSES that on each mount, 2; and SECS the time for each workload, 4.
+# NODE_CONF is a line to add to the configuration of raftfs's nodes, such as 'lease-reads yes'.
 # full_links.sh lists the other variables; here the round trip is 500 us, and the links have no limit.
 #
 #   workload        one operation
 #   own_directory   creates a small file in the process's own directory
 #   one_directory   the same in a shared one
-#   maildir         the same, and renames it into another shared one, which another machine has made
-#   close_maildir   the same, but one machine has made both, so that they are in one group
+#   maildir         the same, and renames it into another shared one; one mount has made both, as mail programs do
 #   one_file        writes 46 KiB to a growing file, in which the records of all processes alternate
 #   sized_file      the same, but the size is set first
 #   one_log         appends 100 bytes
@@ -21,7 +21,7 @@
 #   one_counter     opens a file, locks it, adds one to its number, and closes it
 #   one_lock        locks and unlocks
 : "${RTT_US:=500}" "${MBIT:=0}" "${SYSTEMS:=raftfs moosefs}"
-: "${WORKLOADS:=own_directory one_directory maildir close_maildir one_log synced_log one_counter one_lock one_file sized_file}"
+: "${WORKLOADS:=own_directory one_directory maildir one_log synced_log one_counter one_lock one_file sized_file}"
 # shellcheck source=full_links.sh
 . "$(dirname "$0")/full_links.sh"
 small_files=0

@@ -13,7 +13,7 @@
 #   SYSTEMS     null raftfs writeback moosefs ceph   see fs_systems.sh; one that is not installed is skipped
 #   WORKLOADS   small large                          small: tar cp git grep regrep rm sqlite
 #                                                    large: write read randread randwrite syncwrite
-#                                                    also: checkout status make mkdir find truncate lines start
+#                                                    also: owners archive checkout status make mkdir find truncate lines start
 #                                                    cable, which needs MBIT and must come last: the third server's
 #                                                    link has carried only 10 Mbit/s for ten seconds
 #   FILES       1000                                 files in the tree: the first ones of /usr/include, repeated if need be
@@ -61,6 +61,13 @@ input_tree() {
         done
     )
 }
+# The same files, but those of an ordinary user.
+input_owned_tree() {
+    [ -e "$T/owned.tar" ] || (
+        input_tree && mkdir "$T/owned" && cd "$T/owned" && tar -xf ../tree.tar &&
+            tar -tf ../tree.tar | tar --owner=4001 --group=4001 -cf ../owned.tar -T -
+    )
+}
 # The tree as a packed repository. Its branch "other" changes every fourth file.
 input_repository() {
     [ -e "$T/repository" ] || (
@@ -94,6 +101,12 @@ remount() { sync "$work" && cd "$T" && system_remount && cd "$work" || return; }
 
 prepare_tar() { input_tree && rm -rf tree && mkdir tree; }
 run_tar() { tar -xf "$T/tree.tar" -C tree; }
+
+prepare_owners() { input_owned_tree && rm -rf owned && mkdir owned; }
+run_owners() { tar -xf "$T/owned.tar" -C owned; }
+
+prepare_archive() { [ -e owned ] || { prepare_owners && run_owners; } && rm -rf archived; }
+run_archive() { cp -a owned archived; }
 
 prepare_cp() { need_tree && rm -rf copy; }
 run_cp() { cp -r tree copy; }
@@ -177,6 +190,8 @@ run_truncate() {
 title() { # WORKLOAD
     case $1 in
     tar) echo "tar x" ;;
+    owners) echo "tar x, other owners" ;;
+    archive) echo "cp -a" ;;
     cp) echo "cp -r" ;;
     git) echo "git add, commit" ;;
     rm) echo "rm -r" ;;

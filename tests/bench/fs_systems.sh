@@ -104,6 +104,7 @@ raftfs_servers() { # [MACHINE OF THE THIRD NODE]
     third=${1:-3}
     "$build/cluster/ctl/raftfsctl" init "$data/cluster" \
         --node "n1=$subnet.1:7000" --node "n2=$subnet.2:7000" --node "n3=$subnet.$third:7000" || return
+    for n in 1 2 3; do echo "${NODE_CONF:-}" >>"$data/cluster/n$n.conf"; done
     for n in 1 2 3; do [ -z "${metrics_port:-}" ] || echo "http 127.0.0.1:$metrics_port" >>"$data/cluster/n$n.conf"; done
     raftfs_nodes
 }
