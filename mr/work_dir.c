@@ -4,10 +4,10 @@
 #include <errno.h>
 #include <unistd.h>
 #include "cluster/base/clock.h"
+#include "fs/parallel.h"
 #include "mr/destination.h"
 #include "mr/job_acl.h"
 #include "mr/own_snapshot.h"
-#include "mr/parallel.h"
 #include "mr/stage.h"
 
 #define DEPTH_MAX 50

@@ -79,8 +79,8 @@ allow() { # FOLDER: sets $allowed
         esac
         # mr/ sees the volume, the synthetic files and the format of ACLs, not the inside of fs/.
         case $file:$included in
-        mr/*:fs/volume.h | mr/*:fs/link.h | mr/*:fs/path.h | mr/*:fs/quota_wait.h | mr/*:fs/synth.h | mr/*:fs/acl/acl.h) ;;
-        mr/*:fs/*) complain "$file: mr/ includes only fs/volume.h, fs/link.h, fs/path.h, fs/quota_wait.h, fs/synth.h and fs/acl/acl.h" ;;
+        mr/*:fs/volume.h | mr/*:fs/link.h | mr/*:fs/parallel.h | mr/*:fs/path.h | mr/*:fs/quota_wait.h | mr/*:fs/synth.h | mr/*:fs/acl/acl.h) ;;
+        mr/*:fs/*) complain "$file: mr/ includes only fs/volume.h, fs/link.h, fs/parallel.h, fs/path.h, fs/quota_wait.h, fs/synth.h and fs/acl/acl.h" ;;
         # The log and the state stores share only the disk.
         cluster/store/wal/*:cluster/store/state/* | cluster/store/state/*:cluster/store/wal/*) complain "$file may not include $included" ;;
         # The kernel's caches and the relay have one public header each.
@@ -132,7 +132,7 @@ allow() { # FOLDER: sets $allowed
             header = quoted[2]; other = folder(header)
             if (other == own || !(other in depth)) next
             if (header ~ /^fs\/lock\/(debt|lost_lock)\.h$/) next # plain values, for guests too
-            if (other == "fs") wrong = at && header !~ /^fs\/(volume|coherence|handover|link|quota_wait)\.h$/
+            if (other == "fs") wrong = at && header !~ /^fs\/(volume|coherence|handover|link|parallel|quota_wait)\.h$/
             else wrong = depth[other] < at || header != other substr(other, 3) ".h"
             if (wrong) print FILENAME " includes " header
         }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mr/service/coord/copies.h"
 
-#include "mr/parallel.h"
+#include "fs/parallel.h"
 
 enum form { FORM_PLAIN, FORM_EXPANDED, FORMS };
 

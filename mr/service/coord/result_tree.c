@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "fs/link.h"
-#include "mr/parallel.h"
+#include "fs/parallel.h"
 #include "mr/service/coord/publish_copy.h"
 
 #define DIRS_MAX 100000 /* in memory; a tree with more is not sealed */

@@ -16,9 +16,9 @@
 #include "cluster/base/clock.h"
 #include "cluster/base/fd.h"
 #include "fs/link.h"
+#include "fs/parallel.h"
 #include "mr/destination.h"
 #include "mr/finished_files.h"
-#include "mr/parallel.h"
 #include "mr/task/taskio.h"
 
 #define CHUNK          MIB(1)

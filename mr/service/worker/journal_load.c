@@ -11,8 +11,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "cluster/base/fd.h"
+#include "fs/parallel.h"
 #include "mr/finished_files.h"
-#include "mr/parallel.h"
 #include "mr/service/worker/compress.h"
 #include "mr/task/taskio.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mr/parallel.h"
+#include "fs/parallel.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
