@@ -75,5 +75,6 @@ void txn_xattrs_counted(struct txn *t, const struct inode *n);
 
 /* --- walk.c --- */
 /* Gives all inodes below `top` its quota number, except for the trees that have a quota of their own.
- * everything: also below directories that are not marked as pending. */
-NODISCARD int walk_tree(struct volume *v, fs_ino top, bool everything);
+ * everything: also below directories that are not marked as pending. The calling thread takes part, as a background
+ * thread that is bound to the session. */
+NODISCARD int walk_tree(struct volume *v, uint64_t session, fs_ino top, bool everything);

@@ -93,12 +93,12 @@ static int reconcile(struct volume *v, const struct quota_record *r)
     return rc < 0 ? rc : 1;
 }
 
-static int walk_quota(struct volume *v, struct quota_record r)
+static int walk_quota(struct volume *v, uint64_t session, struct quota_record r)
 {
     struct txn t CLEANUP(txn_finish) = {0};
     int rc = r.phase == QUOTA_REPAIRING ? reconcile(v, &r) : 0;
     if (rc == 0)
-        rc = walk_tree(v, r.dir, r.phase == QUOTA_REPAIRING);
+        rc = walk_tree(v, session, r.dir, r.phase == QUOTA_REPAIRING);
     if (rc == 0)
         rc = volume_sync(v); /* the record is not ordered against the write-back log */
     if (rc || r.phase == QUOTA_REMOVED)
@@ -126,14 +126,14 @@ static int delete_quota(struct volume *v, const struct quota_record *r, uint64_t
 }
 
 /* version: of key_walker, read before the records. */
-static int finish_all(struct volume *v, uint64_t version)
+static int finish_all(struct volume *v, uint64_t session, uint64_t version)
 {
     g_autoptr(GArray) records = g_array_new(FALSE, FALSE, sizeof(struct quota_record));
     struct txn t CLEANUP(txn_finish) = {0};
     int rc = quota_records_read(v, records);
     for (guint i = 0; i < records->len && rc == 0; i++)
         if (g_array_index(records, struct quota_record, i).phase != QUOTA_READY)
-            rc = walk_quota(v, g_array_index(records, struct quota_record, i));
+            rc = walk_quota(v, session, g_array_index(records, struct quota_record, i));
     for (guint i = 0; i < records->len && rc == 0; i++)
         if (g_array_index(records, struct quota_record, i).phase == QUOTA_REMOVED)
             rc = delete_quota(v, &g_array_index(records, struct quota_record, i), version);
@@ -179,7 +179,8 @@ static int run_once(struct volume *v, uint64_t session)
         return 0;
     if (volume_check_loss(v)) /* this mount can change no inode any more */
         return owner == session ? set_owner(v, r->version, 0) : 0;
-    return owner == session ? finish_all(v, r->version) : take_over(v, r->version, owner, session);
+    return owner == session ? finish_all(v, session, r->version)
+                            : take_over(v, r->version, owner, session);
 }
 
 void walker_run(struct volume *v)

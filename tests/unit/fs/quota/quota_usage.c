@@ -125,6 +125,86 @@ TEST(another_mount_finishes_the_count_wherever_the_first_has_died)
     }
 }
 
+/* One transaction of a count is held up until the others have counted `files` inodes. */
+struct held_count {
+    struct volume *v;
+    fs_ino top;
+    uint64_t files;
+    bool was_pending;
+};
+
+static void await_others(void *arg)
+{
+    struct held_count *h = arg;
+    T_EVENTUALLY(used_by(h->v, h->top).files >= h->files);
+    h->was_pending = row_of(h->v, h->top).flags & INODE_QUOTA_PENDING;
+}
+
+static void count_with_one_write_held(unsigned dirs, unsigned files_each, unsigned held_write)
+{
+    const unsigned inodes = 1 + dirs * (1 + files_each), behind_one_write = 32;
+    struct pair p = pair_begin();
+    struct held_count h = {p.b.v, make_dir(p.a.v, FS_ROOT, "d"), inodes - behind_one_write};
+    for (unsigned i = 0; i < dirs; i++) {
+        fs_ino dir = make_dir(p.a.v, h.top, numbered(i));
+        for (unsigned j = 0; j < files_each; j++)
+            (void)make_file(p.a.v, dir, numbered(j));
+    }
+    let_walk(p.a.v, false);
+    let_walk(p.b.v, false);
+    T_OK(set_limit(p.a.v, h.top, BYTES, "0"));
+    fake_before_write(p.a.client, held_write, await_others, &h);
+    run_walker(p.a.v);
+    assert_true(h.was_pending);
+    assert_int_equal(used_by(p.b.v, h.top).files, inodes);
+    check_tree(p.b.v, FS_ROOT, NULL);
+    audit(p.k);
+    pair_end(&p);
+}
+
+TEST(the_count_of_a_directory_goes_on_while_one_of_its_writes_waits)
+{
+    SKIP_WITH_WRITEBACK("a hook ends write-back");
+    count_with_one_write_held(1, 200, 3);
+}
+
+TEST(other_directories_are_counted_while_the_write_of_one_waits)
+{
+    SKIP_WITH_WRITEBACK("a hook ends write-back");
+    count_with_one_write_held(60, 1, 20);
+}
+
+TEST(a_directory_with_more_entries_than_one_scan_returns_is_counted)
+{
+    struct pair p = pair_begin();
+    fs_ino top = make_dir(p.a.v, FS_ROOT, "d");
+    for (unsigned i = 0; i < SCAN_ENTRIES_MAX + 10; i++)
+        (void)(i % 100 ? make_file : make_dir)(p.a.v, top, numbered(i));
+    T_OK(set_limit(p.b.v, top, BYTES, "0"));
+    await_walks(p.b.v);
+    assert_int_equal(used_by(p.b.v, top).files, 1 + SCAN_ENTRIES_MAX + 10);
+    assert_false(row_of(p.b.v, top).flags & INODE_QUOTA_PENDING);
+    pair_end(&p);
+}
+
+TEST(a_count_that_has_failed_anywhere_is_finished_by_the_next)
+{
+    SKIP_WITH_WRITEBACK("a hook ends write-back");
+    for (unsigned step = 2; step <= 12; step++) {
+        struct pair p = pair_begin();
+        fs_ino top = make_tree(p.a.v);
+        let_walk(p.a.v, false);
+        let_walk(p.b.v, false);
+        T_OK(set_limit(p.a.v, top, BYTES, "0"));
+        fake_fail_write(p.a.client, step, -ERR_NO_SPACE);
+        run_walker(p.a.v);
+        assert_true(row_of(p.b.v, top).flags & INODE_QUOTA_PENDING);
+        run_walker(p.a.v);
+        check_whole(&p, top);
+        pair_end(&p);
+    }
+}
+
 TEST(a_mount_that_has_lost_its_write_back_log_leaves_the_count_to_others)
 {
     enum writeback_mounts before = mounts_writeback;
