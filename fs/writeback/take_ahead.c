@@ -5,45 +5,87 @@
  */
 #include "fs/writeback/writeback_impl.h"
 
+#include "cluster/base/proto/delegation.h"
+
 #define NAMES_AHEAD 1024
 #define DIRS_AHEAD  16
+#define IDS_SPARE   256 /* of a delegation, for files that are needed: a full one is returned */
 
 struct listing {
     struct cache_name *names;
     size_t n;
 };
 
-/* Lists cached names of a directory. In a large one it begins after `hash`, because rm(1) goes in
- * the order of readdir. */
-static struct listing list(struct writeback *wb, fs_ino dir, uint64_t hash, struct arena *a)
+static struct listing list(struct writeback *wb, fs_ino dir, uint64_t after_hash, struct arena *a)
 {
     struct listing l = {.names = arena_alloc(a, NAMES_AHEAD * sizeof(*l.names))};
-    struct inode row;
-    if (cache_inode(wb->o.cache, 0, dir, NULL, &row) == CACHED_NOT || row.entries <= NAMES_AHEAD)
-        hash = 0;
-    l.n = cache_known_names(wb->o.cache, dir, hash, l.names, NAMES_AHEAD);
+    l.n = cache_known_names(wb->o.cache, dir, after_hash, l.names, NAMES_AHEAD);
     return l;
 }
 
-/* starts: it may cause a TAKE; else it only joins one that is wanted anyway. */
-static void want(struct writeback *wb, uint64_t session, const struct cache_name *name, bool starts)
+/* starts: it may cause a TAKE; else it only joins one that is wanted anyway. False: it is left out. */
+static bool want(struct writeback *wb, uint64_t session, const struct cache_name *name, bool starts)
 {
     if (ino_shard(name->ino) >= wb->o.shards)
-        return;
+        return false;
     struct write_delegation *d = delegation_of(wb, name->ino);
-    if ((starts || d->wanted) && !delegation_covers(d, name->ino) &&
-        !policy_is_contended(wb, name->ino) &&
-        clock_mono_ns() >= MAX(d->no_ahead_until_ns, d->no_take_until_ns))
-        delegation_want(wb, d, session,
-                        (struct wanted_inode){name->ino, S_ISDIR(name->type), true});
+    if (!(starts || d->wanted) || delegation_covers(d, name->ino) ||
+        policy_is_contended(wb, name->ino) ||
+        clock_mono_ns() < MAX(d->no_ahead_until_ns, d->no_take_until_ns))
+        return false;
+    delegation_want(wb, d, session, (struct wanted_inode){name->ino, S_ISDIR(name->type), true});
+    return true;
 }
 
-static void want_entries(struct writeback *wb, uint64_t session, fs_ino dir, uint64_t hash)
+static void want_entries(struct writeback *wb, uint64_t session, fs_ino dir)
 {
     struct arena a CLEANUP(arena_finish) = {0};
-    struct listing l = list(wb, dir, hash, &a);
+    struct listing l = list(wb, dir, 0, &a);
     for (size_t i = 0; i < l.n; i++)
         want(wb, session, &l.names[i], false);
+}
+
+static bool is_large(struct writeback *wb, fs_ino dir)
+{
+    struct inode row;
+    return cache_inode(wb->o.cache, 0, dir, NULL, &row) != CACHED_NOT && row.entries > NAMES_AHEAD;
+}
+
+/* Wants up to `most` entries of a large directory. Few of a listing may lie in the shard that is being taken, so
+ * it lists on for as long as that finds any. Returns the hash at which it has stopped; 0 at the end. */
+static uint64_t want_entries_after(struct writeback *wb, uint64_t session, fs_ino dir,
+                                   uint64_t hash, unsigned most)
+{
+    for (unsigned before = UINT_MAX; most > 0 && most < before;) {
+        struct arena a CLEANUP(arena_finish) = {0};
+        struct listing l = list(wb, dir, hash, &a);
+        if (l.n == 0)
+            return 0;
+        before = most;
+        for (size_t i = 0; i < l.n && most > 0; i++) {
+            most -= want(wb, session, &l.names[i], false);
+            hash = l.names[i].hash;
+        }
+    }
+    return hash;
+}
+
+/* rm(1) mostly goes in the order of readdir, so its name tells what comes next. A change of an inode has no name, so
+ * each TAKE goes on where the last has ended. Some of these files may have been changed already: if they could fill
+ * the delegation, it would be returned after each few changes. */
+static void want_other_files(struct writeback *wb, uint64_t session, const struct footprint *f,
+                             fs_ino dir)
+{
+    if (!is_large(wb, dir)) {
+        want_entries(wb, session, dir);
+    } else if (f->name_hash) {
+        want_entries_after(wb, session, dir, f->name_hash, NAMES_AHEAD);
+    } else {
+        const unsigned used = delegation_of(wb, f->inodes[0].ino)->n_listed + IDS_SPARE;
+        const unsigned room = DELEGATION_IDS_MAX - MIN(used, DELEGATION_IDS_MAX);
+        wb->policy.ahead_hash =
+            want_entries_after(wb, session, dir, wb->policy.ahead_hash, MIN(room, NAMES_AHEAD));
+    }
 }
 
 /* The subdirectories of `parent` that follow dir, and their files. */
@@ -58,7 +100,7 @@ static void want_siblings(struct writeback *wb, uint64_t session, fs_ino parent,
         if (!S_ISDIR(l.names[i].type) || policy_is_contended(wb, l.names[i].ino))
             continue;
         want(wb, session, &l.names[i], true);
-        want_entries(wb, session, l.names[i].ino, 0);
+        want_entries(wb, session, l.names[i].ino);
         taken++;
     }
 }
@@ -104,7 +146,7 @@ void take_ahead(struct writeback *wb, uint64_t session, const struct footprint *
         return;
     fs_ino parent = walked_parent(wb, dir);
     if (old_files)
-        want_entries(wb, session, dir, f->name_hash);
+        want_other_files(wb, session, f, dir);
     if (parent && old_files)
         want_siblings(wb, session, parent, dir);
     else if (parent)

@@ -140,6 +140,7 @@ struct writeback {
         GHashTable *contended;        /* ino -> struct contended_inode */
         uint64_t changed_ns[2];       /* the last two changes, the newer first */
         fs_ino last_dir, last_parent; /* that last needed a TAKE, and its parent */
+        uint64_t ahead_hash;          /* where take_ahead goes on in a large directory */
     } policy;
 
     struct {

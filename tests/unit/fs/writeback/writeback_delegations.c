@@ -239,6 +239,75 @@ TEST(the_files_of_an_old_directory_are_taken_with_it)
     pair_end(&p);
 }
 
+static void add_file_in_shard(struct volume *v, fs_ino dir, const char *name, unsigned shard)
+{
+    struct txn t CLEANUP(txn_finish) = {0};
+    struct inode n = {.mode = S_IFREG | 0644, .nlink = 1};
+    uint8_t dentry[DENTRY_SIZE];
+    T_OK(volume_new_ino(v, dir, ino_shard(dir), &n.ino));
+    n.ino += ino_make(shard, 0, 0) - ino_make(ino_shard(dir), 0, 0);
+    dentry_encode(n.ino, n.mode, dentry);
+    txn_put_inode(&t, &n);
+    txn_put(&t, KEY(key_dentry(dir, schema_name_hash(&v->name_key, name), name)),
+            bytes_of(dentry, sizeof(dentry)));
+    txn_add64(&t, KEY(key_inode(dir)), INODE_ENTRIES, 1);
+    T_OK(volume_run(v, &t));
+}
+
+static bool note_cookie(void *last, const char *name UNUSED, fs_ino ino UNUSED,
+                        uint32_t type UNUSED, uint64_t cookie,
+                        const struct volume_attr *attr UNUSED)
+{
+    *(uint64_t *)last = cookie;
+    return true;
+}
+
+static void list_whole(struct volume *v, fs_ino dir)
+{
+    for (uint64_t from = UINT64_MAX, last = 0; from != last;)
+        T_OK(volume_readdir(v, dir, from = last, false, note_cookie, &last));
+}
+
+/* Changes the mode of each file of a directory that b fills, and returns the TAKEs for it. */
+static uint64_t takes_for_chmod(unsigned files, unsigned shards, bool in_order_of_readdir)
+{
+    struct pair p = writeback_pair();
+    struct arena a CLEANUP(arena_finish) = {0};
+    struct cache_name *names;
+    size_t n;
+    bool more;
+    for (unsigned i = 0; i < files; i++)
+        add_file_in_shard(p.b.v, p.ino, numbered(i), i % shards);
+    (void)attr_of(p.a.v, p.ino);
+    list_whole(p.a.v, p.ino);
+    assert_true(cache_list(p.a.cache, 0, p.ino, 0, files, &a, &names, &n, &more));
+    for (unsigned i = 0; i < files; i++) {
+        struct volume_attr attr = {.mode = 0600};
+        const fs_ino ino = find(p.a.v, p.ino, in_order_of_readdir ? names[i].name : numbered(i));
+        T_OK(volume_setattr(p.a.v, ino, &root, VOLUME_MODE, &attr, &attr));
+    }
+    const struct writeback_stats stats = stats_of(&p.a);
+    assert_int_equal(stats.logged, files);
+    pair_end(&p);
+    return stats.takes;
+}
+
+TEST(the_files_of_a_large_directory_are_taken_a_thousand_at_a_time_in_whatever_order_they_change)
+{
+    assert_in_range(takes_for_chmod(3000, 1, true), 1, 4);
+    assert_in_range(takes_for_chmod(3000, 1, false), 1, 4);
+}
+
+TEST(a_large_directory_that_is_spread_out_needs_one_take_for_each_shard)
+{
+    assert_int_equal(takes_for_chmod(3000, FAKE_SHARDS, true), FAKE_SHARDS);
+}
+
+TEST(files_that_are_taken_ahead_do_not_fill_a_delegation_again_and_again)
+{
+    assert_in_range(takes_for_chmod(DELEGATION_IDS_MAX + 200, 1, false), 1, DELEGATION_IDS_MAX / 8);
+}
+
 TEST(from_the_second_directory_of_a_tree_on_the_next_ones_are_taken_ahead)
 {
     struct pair p = writeback_pair();
