@@ -7,13 +7,16 @@
  * and until then the directory cannot be renamed. So after a crash the flags lead to what is left.
  *
  * Nothing else depends on the order, so several threads work at once, and share round trips and syncs of the log.
+ * Their number falls if commits slow down: more would then only queue, in front of the requests of programs.
  */
 #include "fs/quota/quota_impl.h"
 
 #include <stdatomic.h>
+#include "cluster/base/clock.h"
 #include "fs/parallel.h"
 
-#define WALK_THREADS  16
+#define WINDOW_MIN    2 /* threads at work */
+#define WINDOW_MAX    16
 #define COMPARES_EACH 6 /* name, sizes, quota number, owner, attributes, and a directory's head */
 #define STEP_INODES   ((TXN_COMPARES_MAX - 1) / COMPARES_EACH)
 
@@ -51,9 +54,11 @@ struct walk {
 
     pthread_mutex_t lock; /* a leaf */
     pthread_cond_t wake;
-    GQueue steps; /* lock; struct step */
-    GQueue dirs;  /* lock; struct dir, with entries still to be listed */
-    bool done;    /* lock */
+    GQueue steps;             /* lock; struct step */
+    GQueue dirs;              /* lock; struct dir, with entries still to be listed */
+    bool done;                /* lock */
+    unsigned working, window; /* lock: threads that have work, and how many may */
+    uint64_t fastest_ns;      /* lock: of a step's commit */
 };
 
 static void enqueue(struct walk *w, GQueue *queue, void *work)
@@ -135,6 +140,19 @@ static void dir_unref(struct walk *w, struct dir *d)
 
 /* --- steps ------------------------------------------------------------------------------------ */
 
+static int commit(struct walk *w, struct txn *t)
+{
+    const uint64_t began_ns = clock_mono_ns();
+    const int rc = volume_run(w->v, t);
+    const uint64_t took_ns = clock_mono_ns() - began_ns;
+    pthread_mutex_lock(&w->lock);
+    w->fastest_ns = MIN(w->fastest_ns, took_ns);
+    w->window =
+        CLAMP(took_ns / 2 > w->fastest_ns ? w->window - 1 : w->window + 1, WINDOW_MIN, WINDOW_MAX);
+    pthread_mutex_unlock(&w->lock);
+    return rc;
+}
+
 /* Appends what the entry needs. True: it is a directory that is to be entered. */
 static bool add_entry(const struct walk *w, struct txn *t, const struct entry *e,
                       const struct inode *n, uint32_t quota)
@@ -186,7 +204,7 @@ static int step_once(struct walk *w, struct step *s)
         if (add_entry(w, &t, &entries[i], &row, d->inode.quota))
             subdirs[n_subdirs++] = row.ino;
     }
-    rc = t.m.n_writes ? volume_run(w->v, &t) : 0;
+    rc = t.m.n_writes ? commit(w, &t) : 0;
     for (unsigned i = 0; i < n_subdirs && rc == 0; i++)
         add_dir(w, d, subdirs[i]);
     if (rc <= 0 || t.reply.failed >= t.m.n_compares)
@@ -287,34 +305,47 @@ static void list_more(struct walk *w, struct dir *d)
 
 /* --- the threads ------------------------------------------------------------------------------ */
 
+/* Locked. */
+static bool may_begin(const struct walk *w)
+{
+    return w->working < w->window && (w->steps.length > 0 || w->dirs.length > 0);
+}
+
 static int work(void *walk, size_t i UNUSED)
 {
     struct walk *w = walk;
     volume_thread_background();
     volume_thread_session(w->session);
-    for (;;) {
-        pthread_mutex_lock(&w->lock);
-        while (!w->done && w->steps.length == 0 && w->dirs.length == 0)
+    pthread_mutex_lock(&w->lock);
+    while (!w->done) {
+        if (!may_begin(w)) {
             pthread_cond_wait(&w->wake, &w->lock);
+            continue;
+        }
         struct step *s = g_queue_pop_head(&w->steps);
         struct dir *d = s ? NULL : g_queue_pop_head(&w->dirs);
+        w->working++;
+        if (may_begin(w))
+            pthread_cond_signal(&w->wake);
         pthread_mutex_unlock(&w->lock);
         if (s)
             step_run(w, s);
-        else if (d)
-            list_more(w, d);
         else
-            return w->error;
+            list_more(w, d);
+        pthread_mutex_lock(&w->lock);
+        w->working--;
     }
+    pthread_mutex_unlock(&w->lock);
+    return w->error;
 }
 
 int walk_tree(struct volume *v, uint64_t session, fs_ino top, bool everything)
 {
-    struct walk w = {v, session, everything};
+    struct walk w = {v, session, everything, .window = WINDOW_MIN, .fastest_ns = UINT64_MAX};
     pthread_mutex_init(&w.lock, NULL);
     pthread_cond_init(&w.wake, NULL);
     add_dir(&w, NULL, top);
-    int rc = parallel_each(WALK_THREADS, work, &w);
+    int rc = parallel_each(WINDOW_MAX, work, &w);
     pthread_cond_destroy(&w.wake);
     pthread_mutex_destroy(&w.lock);
     return rc;
