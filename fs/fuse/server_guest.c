@@ -112,7 +112,7 @@ static int prepare(struct server *s, struct errmsg *msg)
 
 static int run(struct server *s)
 {
-    return relay_run(s->relay, s->daemon.nodes, s->evictor);
+    return relay_run(s->relay, s->daemon.nodes, s->evictor, !s->options.sleeps);
 }
 
 static void announce(void *ctx, bool on)

@@ -109,7 +109,7 @@ static unsigned most_workers(void)
     return (unsigned)MIN(files.rlim_cur / 4 * 3, WORKERS_MAX);
 }
 
-int relay_run(struct relay *r, struct node_ids *ids, struct evictor *evictor)
+int relay_run(struct relay *r, struct node_ids *ids, struct evictor *evictor, bool polls)
 {
     static const struct back_end back_end = {.serve = relay_serve,
                                              .look = relay_look,
@@ -123,7 +123,8 @@ int relay_run(struct relay *r, struct node_ids *ids, struct evictor *evictor)
                                .session = r->session,
                                .slots = r->slots,
                                .barrier = r->barrier,
-                               .max = most_workers()};
+                               .max = most_workers(),
+                               .polls = polls};
     r->names = relay_names_create(ids, r->saved);
     int err = relay_files_create(r->nodes, r->session, relay_unsynced_marks(r->unsynced), r->saved,
                                  &r->files);

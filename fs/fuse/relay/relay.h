@@ -39,8 +39,8 @@ NODISCARD int relay_greet(struct fuse_session *session, bool checks, unsigned re
 void relay_attach(struct relay *r, struct fuse_session *session, struct slots *slots,
                   uint64_t features, unsigned readahead_kib);
 /* Until it is unmounted, or a signal ends the session. Then no thread is left, and what still waited
- * has got EINTR. ids (kcache.h) and evictor are borrowed. */
-NODISCARD int relay_run(struct relay *r, struct node_ids *ids, struct evictor *evictor);
+ * has got EINTR. ids (kcache.h) and evictor are borrowed. polls: as in base/intake.h. */
+NODISCARD int relay_run(struct relay *r, struct node_ids *ids, struct evictor *evictor, bool polls);
 /* For an upgrade. While it is pinned, the mount does not begin to leave a node that works. */
 void relay_pin(struct relay *r, bool on);
 /* Sends what it has held back. False: it has no node now, and an exit might lose its open files. */

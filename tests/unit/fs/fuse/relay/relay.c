@@ -353,7 +353,7 @@ static struct slots *slots;
 static void *run(void *arg UNUSED)
 {
     struct node_ids *ids = node_ids_create(NULL);
-    T_OK(relay_run(relay, ids, NULL));
+    T_OK(relay_run(relay, ids, NULL, false));
     node_ids_destroy(ids);
     return NULL;
 }
