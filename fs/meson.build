@@ -47,7 +47,7 @@ guest_lib = static_library('guest',
   'guest/fence.c', 'guest/file_state.c', 'guest/files.c', 'guest/guest.c', 'guest/handles.c', 'guest/handover.c', 'guest/inodes.c', 'guest/locks.c',
   'guest/names.c', 'guest/observe.c', 'guest/permissions.c', 'guest/privilege.c', 'guest/request.c', 'guest/subtree.c',
   'guest/claims.c', 'guest/links.c', 'guest/parking.c', 'guest/resume.c', 'guest/spread.c', 'guest/waiters.c',
-  'guest/content_tags.c', 'guest/lease_table.c', 'guest/leases.c', 'guest/stamps.c',
+  'guest/content_tags.c', 'guest/lease_table.c', 'guest/leases.c', 'guest/stamps.c', 'guest/walk.c',
   include_directories: root, implicit_include_directories: false,
   dependencies: [base_dep, glib, threads])
 guest_dep = declare_dependency(link_with: guest_lib, dependencies: [activity_dep, fs_dep])

@@ -90,6 +90,7 @@ int op_stamps(struct op *r)
     for (size_t at = 0; at < r->data.n; at += sizeof(nodeid)) {
         memcpy(&nodeid, r->data.p + at, sizeof(nodeid));
         struct guest_stamp stamp = {0};
+        inode_note_poll(r->guest, nodeid);
         if (nodeid == GUEST_BY_OTHERS)
             by_others = true;
         else if (by_others && is_usable(r, nodeid))

@@ -412,6 +412,7 @@ static void sweep_all(struct guests *all, uint64_t now_ns)
         struct op r = {.guest = g, .rights = &g->rights};
         op_act_as(&r, (struct guest_user){0});
         op_begin(&r);
+        handles_close_unclaimed(&r, now_ns);
         inodes_sweep(&r, now_ns);
         op_end(&r);
         guest_unref(g);

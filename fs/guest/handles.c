@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The open files and directories of a mount. */
+#include "cluster/base/clock.h"
 #include "cluster/base/log.h"
 #include "fs/data/data.h"
 #include "fs/guest/impl.h"
@@ -55,12 +56,9 @@ static bool has_used_share(const struct op *r)
     return own >= HANDLES_OF_USER;
 }
 
-/* With the lock held. Returns whose handles are all taken, or NULL. A guest can create any number of mounts, so those
- * of one certificate share a limit. A file that was open on another node would be lost, so it may exceed the shared limits. */
-static const char *exhausted_limit(const struct op *r, bool was_open)
+/* With the lock held. A guest can create any number of mounts, so those of one certificate share a limit. */
+static unsigned count_of_certificate(const struct guest *g)
 {
-    const struct guest *g = r->guest;
-    const unsigned factor = was_open ? 2 : 1;
     const struct guests *all = g->all;
     unsigned same = 0;
 
@@ -71,6 +69,17 @@ static const char *exhausted_limit(const struct op *r, bool was_open)
     const struct guest *parked;
     for (guint i = 0; (parked = parking_guest_at(all, i)); i++)
         same += parked->key == g->key ? g_hash_table_size(parked->handles) : 0;
+    return same;
+}
+
+/* With the lock held. Returns whose handles are all taken, or NULL. A file that was open on another node would be lost, so
+ * it may exceed the shared limits. */
+static const char *exhausted_limit(const struct op *r, bool was_open)
+{
+    const struct guest *g = r->guest;
+    const unsigned factor = was_open ? 2 : 1, same = count_of_certificate(g);
+    const struct guests *all = g->all;
+
     if (g_hash_table_size(g->handles) >= HANDLES_MAX)
         return "mount";
     if (!was_open && has_used_share(r))
@@ -140,6 +149,55 @@ int handle_add(struct op *r, fs_ino ino, int flags, struct volume_file *file, ui
     return limit ? refuse_handle(r, limit) : rc;
 }
 
+bool handles_are_plentiful(const struct op *r)
+{
+    const struct guest *g = r->guest;
+
+    pthread_mutex_lock(&g->all->lock);
+    const bool are = g_hash_table_size(g->handles) < HANDLES_MAX / 2 &&
+                     count_of_certificate(g) < HANDLES_OF_KEY / 2 &&
+                     g->all->handles < HANDLES_ALL / 2;
+    pthread_mutex_unlock(&g->all->lock);
+    return are;
+}
+
+int handle_add_ahead(struct op *r, fs_ino ino, struct volume_file *file, uint64_t *ret_number)
+{
+    struct guest *g = r->guest;
+    uint64_t number = 0;
+    const int rc = handle_add(r, ino, O_RDONLY, file, &number);
+
+    if (rc)
+        return rc;
+    pthread_mutex_lock(&g->all->lock);
+    struct handle *h = g_hash_table_lookup(g->handles, &number);
+    if (h)
+        h->ahead_ns = clock_mono_ns();
+    pthread_mutex_unlock(&g->all->lock);
+    *ret_number = number;
+    return 0;
+}
+
+void handles_close_unclaimed(struct op *r, uint64_t now_ns)
+{
+    g_autoptr(GArray) due = g_array_new(FALSE, FALSE, sizeof(uint64_t));
+    struct guest *g = r->guest;
+    GHashTableIter all;
+    gpointer handle;
+
+    pthread_mutex_lock(&g->all->lock);
+    g_hash_table_iter_init(&all, g->handles);
+    while (g_hash_table_iter_next(&all, NULL, &handle)) {
+        const struct handle *h = handle;
+        if (h->ahead_ns &&
+            MAX(h->ahead_ns, inode_polled_ns(g, h->ino)) + GUEST_SILENCE_MS * MS_NS <= now_ns)
+            g_array_append_val(due, h->number);
+    }
+    pthread_mutex_unlock(&g->all->lock);
+    for (guint i = 0; i < due->len; i++)
+        handle_close(r, g_array_index(due, uint64_t, i));
+}
+
 static void unref_listed(gpointer h)
 {
     handle_unref(h);
@@ -197,6 +255,7 @@ int handle_find(struct op *r, uint64_t number, int access, struct handle **ret)
         rc = -EBADF;
     if (rc == 0) {
         h->refs++;
+        h->ahead_ns = 0;
         *ret = h;
     }
     pthread_mutex_unlock(&g->all->lock);

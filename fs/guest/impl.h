@@ -109,6 +109,7 @@ union op_args { /* the fixed part of a request */
     struct guest_bind_in bind;
     struct guest_settle_in settle;
     struct guest_lease_in lease;
+    struct guest_walk_in walk;
     struct guest_renamed_in renamed;
     struct guest_parking parking;
     struct move_request move;
@@ -139,6 +140,7 @@ struct op {
     struct volume_caller who;
     uint64_t ticket;                      /* guests.lock: of the binding that it runs under, or 0 */
     struct guest_file_state before_write; /* of a WRITE that has succeeded */
+    uint32_t read_ahead;                  /* the bytes of files in the reply to a GUEST_WALK */
     struct claim claim;                   /* guests.lock; only its own thread changes it */
     struct enc *answer;
     struct client_cancel cancel;
@@ -274,7 +276,10 @@ bool inode_is_open(struct guest *g, fs_ino ino);
 bool inode_has_handles(const struct guest *g, fs_ino ino); /* the same with the lock held */
 uint64_t inode_opening(struct guest *g, fs_ino ino);       /* as in guest_file_state */
 void inode_forget(struct guest *g, uint64_t nodeid, uint64_t lookups);
-void inode_opened(struct guest *g, fs_ino ino); /* with the lock held, all three */
+/* The mount has asked for the file's stamp, so its kernel has it open. */
+void inode_note_poll(struct guest *g, fs_ino ino);
+uint64_t inode_polled_ns(const struct guest *g, fs_ino ino); /* with the lock held; 0: never */
+void inode_opened(struct guest *g, fs_ino ino);              /* with the lock held, all three */
 void inode_renew_opening(struct guest *g, fs_ino ino);
 void inode_closed(struct guest *g, fs_ino ino);
 /* With the lock held, both. Marks an unlinked file that only references keep alive, and collects
@@ -359,6 +364,7 @@ struct handle {
     bool unreported;  /* the program may have got EINTR instead */
     uint64_t told_by; /* guests.lock, both: the FLUSH that has last told of a loss, or 0 */
     uint64_t told_count; /* of the file's losses then */
+    uint64_t ahead_ns;   /* guests.lock: when GUEST_WALK opened it; 0 once a request has used it */
 };
 void handles_init(struct guest *g);
 void handles_free(struct guest *g);
@@ -368,6 +374,13 @@ NODISCARD int handle_may_add(struct op *r);
  * had on another node. -ENFILE: too many handles; -EEXIST. */
 NODISCARD int handle_add(struct op *r, fs_ino ino, int flags, struct volume_file *file,
                          uint64_t *number);
+/* Whether files may be opened ahead of programs: less than half of each limit is in use. */
+bool handles_are_plentiful(const struct op *r);
+/* handle_add for such a file, which is open for reading. */
+NODISCARD int handle_add_ahead(struct op *r, fs_ino ino, struct volume_file *file,
+                               uint64_t *ret_number);
+/* Closes those of them that the mount seems not to know (guest_entry). */
+void handles_close_unclaimed(struct op *r, uint64_t now_ns);
 /* All open handles. The array holds a reference on each. */
 GPtrArray *handles_list(struct guest *g);
 bool handles_can_write(struct guest *g, fs_ino ino); /* whether any of this file can */
@@ -381,7 +394,7 @@ NODISCARD int handle_find(struct op *r, uint64_t number, int access, struct hand
 void handle_unref(struct handle *h);
 DEFINE_CLEANUP(struct handle *, handle_unref)
 
-/* --- names.c, attr.c, files.c, locks.c, handover.c, leases.c: the table's functions --- */
+/* --- names.c, attr.c, files.c, locks.c, handover.c, leases.c, walk.c: the table's functions --- */
 
 int op_lookup(struct op *r);
 int op_forget(struct op *r);
@@ -441,6 +454,7 @@ int handover_flags(uint32_t listed); /* those to open it with */
 NODISCARD int handover_may_reopen(const struct op *r, const struct volume_attr *a, int flags);
 
 int op_lease(struct op *r);
+int op_walk(struct op *r);
 
 void lockers_init(struct guest *g);
 /* Whether the mount holds a lock of this file; ino 0: of any. */
@@ -478,6 +492,8 @@ void op_answer_made(struct op *r, const struct volume_attr *a);  /* .. takes one
 /* Checks `mask` (R_OK, W_OK, X_OK) on the inode. Always 0 without one_user: the guest's kernel has
  * checked. */
 NODISCARD int op_may(struct op *r, fs_ino ino, int mask);
+/* volume_lookup_ref in the request's directory, without the hidden names. The caller checks the permission. */
+NODISCARD int op_find_name(struct op *r, const char *name, struct volume_attr *ret);
 /* What the guest's kernel has found of a capability, or of a check that the capability would override. With one
  * user it can only take the capability away. */
 void op_take_verdict(struct op *r, int capability, bool has);

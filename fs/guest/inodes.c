@@ -19,6 +19,7 @@ struct guest_inode {
     fs_ino ino;
     uint64_t lookups, used;
     uint64_t checked_ns, data_version; /* as of the last check that found it inside */
+    uint64_t polled_ns;
     unsigned opens;
     uint64_t opening; /* as in guest_file_state, while it is open */
     bool is_directory;
@@ -195,6 +196,22 @@ bool inode_has_handles(const struct guest *g, fs_ino ino)
     const struct guest_inode *k = g_hash_table_lookup(g->inodes, &ino);
 
     return k && k->opens > 0;
+}
+
+void inode_note_poll(struct guest *g, fs_ino ino)
+{
+    pthread_mutex_lock(&g->all->lock);
+    struct guest_inode *k = g_hash_table_lookup(g->inodes, &ino);
+    if (k)
+        k->polled_ns = clock_mono_ns();
+    pthread_mutex_unlock(&g->all->lock);
+}
+
+uint64_t inode_polled_ns(const struct guest *g, fs_ino ino)
+{
+    const struct guest_inode *k = g_hash_table_lookup(g->inodes, &ino);
+
+    return k ? k->polled_ns : 0;
 }
 
 static void drop_unused(struct guest *g, struct guest_inode *k)

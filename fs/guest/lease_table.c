@@ -141,6 +141,17 @@ bool lease_may_be_granted(const struct lease_holder *h, fs_ino ino)
     return may;
 }
 
+unsigned lease_count_spare(const struct lease_holder *h)
+{
+    const unsigned most = LEASES_MAX / 4 * 3;
+
+    pthread_mutex_lock(&h->table->lock);
+    const unsigned spare =
+        admits(h, 0, clock_boot_ns()) ? most - MIN(h->table->leases->len, most) : 0;
+    pthread_mutex_unlock(&h->table->lock);
+    return spare;
+}
+
 /* Returns when the lease expires; 0: it is refused. */
 static uint64_t record(const struct lease_holder *h, uint16_t generation, fs_ino ino)
 {

@@ -46,6 +46,8 @@ void lease_holder_end_change(struct lease_holder *h);
 
 /* False: lease_grant would refuse this inode now; ino 0: every inode. */
 bool lease_may_be_granted(const struct lease_holder *h, fs_ino ino);
+/* How many leases a walk may take now. It leaves a quarter of the table to paths and readers. */
+unsigned lease_count_spare(const struct lease_holder *h);
 
 struct lease_grant {
     struct volume_attr attr;

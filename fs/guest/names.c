@@ -30,14 +30,18 @@ void op_take_verdict(struct op *r, int capability, bool has)
 
 /* --- one name ----------------------------------------------------------------------------------- */
 
+int op_find_name(struct op *r, const char *name, struct volume_attr *ret)
+{
+    return name_hidden(r->ino, name) ? -ENOENT : volume_lookup_ref(r->volume, r->ino, name, ret);
+}
+
 int op_lookup(struct op *r)
 {
     struct volume_attr a;
     int rc = op_may(r, r->ino, X_OK);
 
     if (rc == 0)
-        rc = name_hidden(r->ino, r->name) ? -ENOENT
-                                          : volume_lookup_ref(r->volume, r->ino, r->name, &a);
+        rc = op_find_name(r, r->name, &a);
     if (rc == 0)
         op_answer_entry(r, &a);
     return rc;

@@ -8,6 +8,14 @@ static uint32_t pid_of(const struct op *r)
     return r->observer->pid ?: r->head.pid;
 }
 
+/* Those that the mount has answered itself. */
+static unsigned cached_calls_of(const struct op *r)
+{
+    if (r->head.opcode == GUEST_WALK)
+        return r->in.walk.cached_calls;
+    return r->head.opcode == GUEST_LEASE ? r->in.lease.cached_calls : 0;
+}
+
 void observe_call(const struct op *r, int rc, size_t answer_bytes)
 {
     const uint32_t opcode = r->head.opcode;
@@ -15,7 +23,8 @@ void observe_call(const struct op *r, int rc, size_t answer_bytes)
     if (!r->observer || !opcode_is_call(opcode) || rc == -GUEST_FENCED || rc == -GUEST_UNBOUND)
         return;
     /* The mount checks its node and its files with requests that have no caller. */
-    if (r->head.pid == 0 && r->head.uid == 0 && (opcode == FUSE_GETATTR || opcode == FUSE_FLUSH))
+    if (r->head.pid == 0 && r->head.uid == 0 &&
+        (opcode == FUSE_GETATTR || opcode == FUSE_FLUSH || opcode == GUEST_WALK))
         return;
     const bool has_one_user = r->rights->one_user && !op_from_workstation(r);
     const bool knows_user = has_one_user || !writes_cached_pages(opcode, &r->in);
@@ -23,8 +32,8 @@ void observe_call(const struct op *r, int rc, size_t answer_bytes)
         .uid = knows_user ? r->who.uid : ACTIVITY_NO_UID,
         .pid = pid_of(r),
         .command = r->observer->command,
-        .calls = 1 + (opcode == GUEST_LEASE && rc == 0 ? r->in.lease.cached_calls : 0),
-        .read = opcode == FUSE_READ ? answer_bytes : 0,
+        .calls = 1 + (rc == 0 ? cached_calls_of(r) : 0),
+        .read = opcode == FUSE_READ ? answer_bytes : r->read_ahead,
         .written = opcode == FUSE_WRITE && rc == 0 ? r->data.n : 0,
     };
     r->observer->count(r->observer->ctx, &add);

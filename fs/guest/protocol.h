@@ -217,6 +217,10 @@ enum guest_opcode {
     GUEST_FETCH,
     /* The same, once the next node has the files. Succeeds if the old one has held them until now, and drops them. */
     GUEST_CONFIRM,
+    /* A LOOKUP of the first name in the header's directory, which also leases that entry and those of the other names.
+     * In: guest_walk_in, its guest_returns, and at most GUEST_WALK_NAMES_MAX NUL-terminated names; without any it only
+     * returns. Out: a guest_entry for each name up to where the node has stopped. A node of 0.7.0 answers ENOSYS. */
+    GUEST_WALK,
 };
 
 struct guest_bind_in {
@@ -326,6 +330,32 @@ struct guest_lease_out {
     struct fuse_attr attr;
 };
 
+#define GUEST_WALK_NAMES_MAX    128
+#define GUEST_WALK_CONTENTS_MAX KIB(512)
+#define GUEST_WALK_OPEN_COST    256 /* each file counts as so many bytes more */
+#define GUEST_RETURNS_MAX       512
+struct guest_walk_in {
+    uint16_t n_returns;
+    uint16_t cached_calls; /* as in guest_lease_in */
+    uint32_t
+        contents; /* the node may open small files for the caller, and send so many bytes of them */
+};
+/* What the mount has got with an earlier entry, and needs no more. Either may be 0. */
+struct guest_return {
+    uint64_t nodeid; /* one lookup of it */
+    uint64_t handle;
+};
+/* If the file is opened, all its bytes follow. The node closes that handle if for GUEST_SILENCE_MS no request has used
+ * it and no GUEST_STAMPS has named the file, because the reply may have been lost. */
+struct guest_entry {
+    /* GUEST_FOUND: the node has counted a lookup. GUEST_LEASED: the name for this caller, the attributes and the
+     * contents. GUEST_HAS_ACL. */
+    uint32_t flags;
+    uint32_t padding;
+    struct guest_open_out opened; /* with O_RDONLY; fh 0: it is not */
+    struct fuse_attr attr;
+};
+
 /* Its reply begins with the fuse_entry_out of an inode that may be open. */
 static inline bool guest_finds_file(uint32_t opcode)
 {
@@ -357,7 +387,8 @@ static inline bool opcode_is_call(uint32_t opcode)
 {
     return !(opcode_row(opcode).classes & OPCODE_SILENT) && opcode != FUSE_RELEASE &&
            opcode != FUSE_RELEASEDIR && opcode != FUSE_DESTROY &&
-           (opcode < GUEST_WATCH || opcode == GUEST_RELINK || opcode == GUEST_LEASE);
+           (opcode < GUEST_WATCH || opcode == GUEST_RELINK || opcode == GUEST_LEASE ||
+            opcode == GUEST_WALK);
 }
 
 /* Such a request names root, not the user who changed the pages. in: its fixed part. */
@@ -378,6 +409,7 @@ static inline bool guest_has_effect(uint32_t opcode, const void *in)
     case GUEST_PROGRESS:
     case GUEST_LEASE:
     case GUEST_RENAMED:
+    case GUEST_WALK: /* the handles that it closes have no locks or writes, and are never used again */
         return false;
     default:
         return !(request_classes(opcode, in) & OPCODE_HARMLESS);

@@ -76,6 +76,7 @@ static const struct op_kind own_kinds[] = {
     [GUEST_FETCH - GUEST_WATCH] = {FIXED(move), "", false, OP_FORWARDED | OP_NODES_ONLY, op_fetch},
     [GUEST_CONFIRM -
         GUEST_WATCH] = {FIXED(move), "", true, OP_FORWARDED | OP_NODES_ONLY, op_confirm},
+    [GUEST_WALK - GUEST_WATCH] = {FIXED(walk), "", true, OP_NO_INODE, op_walk},
 };
 
 static const struct op_kind *find_kind(uint32_t opcode)

@@ -33,6 +33,14 @@ static void learn_handle(struct state *s, struct bytes answer, size_t at)
         memcpy(&s->handles[s->n_handles++ % KNOWN], answer.p + at, 8);
 }
 
+static void learn_entry(struct state *s, struct bytes answer)
+{
+    if (answer.n < sizeof(struct guest_entry))
+        return;
+    s->nodes[s->n_nodes++ % KNOWN] = get_le64(answer.p + offsetof(struct guest_entry, attr.ino));
+    learn_handle(s, answer, offsetof(struct guest_entry, opened));
+}
+
 static void learn(struct state *s, uint32_t opcode)
 {
     struct bytes answer = answer_of(s->k);
@@ -54,6 +62,9 @@ static void learn(struct state *s, uint32_t opcode)
     case FUSE_OPENDIR:
         learn_handle(s, answer, 0);
         break;
+    case GUEST_WALK:
+        learn_entry(s, answer);
+        break;
     case GUEST_PARK:
         if (answer.n >= sizeof(struct guest_parking))
             s->ticket = get_le64(answer.p);
@@ -63,6 +74,11 @@ static void learn(struct state *s, uint32_t opcode)
     }
 }
 
+static bool takes_ticket(uint32_t opcode)
+{
+    return opcode >= GUEST_RESUME && opcode <= GUEST_CONFIRM;
+}
+
 static void ask_one(struct state *s, uint32_t opcode, uint8_t node, uint8_t handle,
                     struct bytes body)
 {
@@ -70,11 +86,14 @@ static void ask_one(struct state *s, uint32_t opcode, uint8_t node, uint8_t hand
 
     if (body.n)
         memcpy(copy, body.p, body.n);
-    if (handle && body.n >= 8)
-        memcpy(copy, &s->handles[handle % KNOWN], 8);
     if (opcode >= OWN_KINDS)
         opcode += GUEST_WATCH - OWN_KINDS;
-    if (opcode >= GUEST_RESUME && handle && body.n >= 8)
+    const size_t handle_at =
+        opcode == GUEST_WALK ? sizeof(struct guest_walk_in) + offsetof(struct guest_return, handle)
+                             : 0;
+    if (handle && body.n >= handle_at + 8)
+        memcpy(copy + handle_at, &s->handles[handle % KNOWN], 8);
+    if (takes_ticket(opcode) && handle && body.n >= 8)
         memcpy(copy, &s->ticket, 8);
     if (opcode == GUEST_LEASE && node && body.n >= sizeof(struct guest_lease_in) + 8)
         memcpy(copy + sizeof(struct guest_lease_in), &s->nodes[node % KNOWN], 8);
@@ -97,6 +116,17 @@ static int ask_no_node(void *ctx UNUSED, uint32_t node UNUSED, struct bytes requ
     return -EHOSTUNREACH;
 }
 
+/* A walk leaves out the files that have just changed. */
+static void plant_old_file(struct node *n)
+{
+    const fs_ino ino = make_file(n->m.v, n->ann_ino, "old");
+    struct volume_file *file = open_file(n->m.v, ino, O_WRONLY);
+
+    put(file, "text", 0);
+    volume_file_close(file);
+    plant_inode_field(n->m.v, ino, INODE_CTIME, 1);
+}
+
 void fuzz_one(struct bytes in)
 {
     struct node n = node_begin();
@@ -105,6 +135,7 @@ void fuzz_one(struct bytes in)
     struct state s = {.k = which & 1 ? &n.ann : &n.lab, .nodes[0] = FUSE_ROOT_ID};
 
     guests_set_peers(n.guests, &(struct guest_peers){.ask = ask_no_node});
+    plant_old_file(&n);
     s.n_nodes = 1;
     s.k->rights.read_only = which & 2;
     for (unsigned i = 0; i < REQUESTS_MAX && d.n > 0; i++) {
@@ -120,9 +151,9 @@ void fuzz_one(struct bytes in)
 static void add(struct enc *e, uint8_t opcode, uint8_t node, const void *fixed, size_t n,
                 const char *name)
 {
-    const bool takes_ticket = opcode >= OWN_KIND(GUEST_RESUME);
+    const bool has_ticket = takes_ticket(opcode + GUEST_WATCH - OWN_KINDS);
     const uint8_t head[] = {opcode, node,
-                            takes_ticket || (fixed && opcode != FUSE_CREATE && opcode < OWN_KINDS),
+                            has_ticket || (fixed && opcode != FUSE_CREATE && opcode < OWN_KINDS),
                             (uint8_t)(n + (name ? strlen(name) + 1 : 0))};
 
     enc_raw(e, head, sizeof(head));
@@ -145,6 +176,11 @@ void fuzz_seeds(void)
         struct guest_lease_in in;
         struct guest_lease_item item;
     } lease = {{.wants_leases = true}, {FUSE_ROOT_ID, FUSE_ROOT_ID}};
+    const struct {
+        struct guest_walk_in in;
+        struct guest_return unused;
+        char names[8];
+    } walk = {{.n_returns = 1, .contents = KIB(4)}, {0}, "old\0ann"};
 
     for (uint8_t which = 0; which < 4; which++) {
         struct enc e CLEANUP(enc_finish) = {0};
@@ -172,6 +208,14 @@ void fuzz_seeds(void)
         add(&e, FUSE_READ, 2, &read, sizeof(read), NULL);
         add(&e, OWN_KIND(GUEST_PARK), 0, &leave, sizeof(leave), NULL);
         add(&e, OWN_KIND(GUEST_UNPARK), 0, &parking, sizeof(parking), NULL);
+        fuzz_seed(enc_view(&e));
+
+        enc_reset(&e);
+        enc_u8(&e, which);
+        add(&e, OWN_KIND(GUEST_WALK), 0, &walk, sizeof(walk), "f");
+        add(&e, FUSE_READ, 1, &read, sizeof(read), NULL);
+        add(&e, OWN_KIND(GUEST_WALK), 0, &walk, sizeof(walk), "old");
+        add(&e, FUSE_UNLINK, 0, NULL, 0, "old");
         fuzz_seed(enc_view(&e));
     }
 }

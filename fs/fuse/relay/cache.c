@@ -4,6 +4,9 @@
 
 #include "cluster/base/clock.h"
 #include "fs/fuse/relay/failover_impl.h"
+#include "fs/fuse/relay/listings.h"
+
+#define ACCESS_ACL "system.posix_acl_access"
 
 struct relay_cache *relay_cache_create(struct relay_nodes *nodes)
 {
@@ -14,6 +17,9 @@ struct relay_cache *relay_cache_create(struct relay_nodes *nodes)
     c->directories = directories_create();
     c->pages = pages_create();
     c->streams = streams_create();
+    c->listings = listings_create();
+    c->batches = batches_create();
+    walk_init(&c->walk);
     return c;
 }
 
@@ -21,6 +27,8 @@ void relay_cache_destroy(struct relay_cache *c)
 {
     if (!c)
         return;
+    batches_destroy(c->batches);
+    listings_destroy(c->listings);
     streams_destroy(c->streams);
     pages_destroy(c->pages);
     directories_destroy(c->directories);
@@ -39,9 +47,17 @@ void relay_cache_keep_data(struct relay_cache *c, size_t readahead)
 uint64_t relay_cache_forget(struct relay_cache *c, uint64_t ino, uint64_t lookups)
 {
     pthread_mutex_lock(&c->lock);
-    const uint64_t counted = directories_forget(c->directories, ino, lookups);
+    const uint64_t counted =
+        directories_forget(c->directories, ino, batches_forget(c->batches, ino, lookups));
     pthread_mutex_unlock(&c->lock);
     return counted;
+}
+
+void relay_cache_return_unused(struct relay_cache *c)
+{
+    pthread_mutex_lock(&c->lock);
+    walk_return_unused(c);
+    pthread_mutex_unlock(&c->lock);
 }
 
 bool relay_cache_expire(struct relay_cache *c)
@@ -50,8 +66,9 @@ bool relay_cache_expire(struct relay_cache *c)
     const uint64_t now_ns = clock_boot_ns();
     const bool freed_pages = pages_expire(c->pages, now_ns);
     const bool freed_windows = streams_expire(c->streams, now_ns);
+    const bool freed_names = listings_expire(c->listings, now_ns);
     pthread_mutex_unlock(&c->lock);
-    return freed_pages || freed_windows;
+    return freed_pages || freed_windows || freed_names;
 }
 
 /* --- replies --- */
@@ -87,6 +104,14 @@ uint8_t *cache_reply(struct cache_call *k, int error, size_t n)
     return k->reply->data + sizeof(out);
 }
 
+bool cache_deny_acl(struct cache_call *k)
+{
+    if (strcmp((const char *)k->arguments + sizeof(struct fuse_getxattr_in), ACCESS_ACL) != 0)
+        return false;
+    (void)cache_reply(k, ENODATA, 0);
+    return true;
+}
+
 static uint16_t *cached_calls_of(const struct cache_call *k)
 {
     struct relay_cache *c = k->cache;
@@ -95,6 +120,14 @@ static uint16_t *cached_calls_of(const struct cache_call *k)
     if (entry->thread != k->head.pid)
         *entry = (struct cached_calls){.thread = k->head.pid};
     return &entry->count;
+}
+
+uint16_t cache_take_cached_calls(const struct cache_call *k)
+{
+    const uint16_t count = *cached_calls_of(k);
+
+    *cached_calls_of(k) = 0;
+    return count;
 }
 
 /* --- asking the node --- */
@@ -158,14 +191,13 @@ int cache_ask_for_leases(struct cache_call *k, enum guest_lease_subject subject,
                          unsigned n, struct guest_lease_out *ret, struct lease *ret_lease)
 {
     struct relay_cache *c = k->cache;
-    uint16_t *cached_calls = cached_calls_of(k);
-    const struct guest_lease_in in = {
-        .wants_leases = cache_wants_leases(c), .cached_calls = *cached_calls, .subject = subject};
+    const struct guest_lease_in in = {.wants_leases = cache_wants_leases(c),
+                                      .cached_calls = cache_take_cached_calls(k),
+                                      .subject = subject};
     const uint64_t sent_ns = clock_boot_ns(), arrivals = c->nodes->arrivals;
     const struct lease lease = {c->epoch, in.wants_leases ? sent_ns + GUEST_LEASE_NS : 0};
     struct enc request CLEANUP(enc_finish) = {0};
 
-    *cached_calls = 0;
     enc_raw(&request, &in, sizeof(in));
     enc_raw(&request, items.p, items.n);
     const uint64_t first = get_le64(items.p + offsetof(struct guest_lease_item, nodeid));
@@ -232,9 +264,13 @@ static int serve(struct cache_call *k, bool only_reads)
         return serve_change(k);
     if (k->head.opcode == FUSE_RELEASE)
         streams_release(c->streams, get_le64(k->arguments + offsetof(struct fuse_release_in, fh)));
+    if (walk_answer(k, only_reads))
+        return 0;
     switch (k->head.opcode) {
     case FUSE_LOOKUP:
-        return directories_lookup(k);
+        return walk_lookup(k);
+    case FUSE_READDIR:
+        return walk_readdir(k);
     case FUSE_GETATTR:
         return directories_getattr(k);
     case FUSE_GETXATTR:

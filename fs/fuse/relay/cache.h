@@ -3,7 +3,7 @@
  * cache.h - answers a guest's requests from memory where the node would give the same answer.
  *
  * It keeps the names and attributes of directories, the pages that the kernel has fetched for mappings, and what it has
- * read ahead of sequential readers. It uses them only under a lease (GUEST_LEASE), during which the node delays changes,
+ * fetched ahead of sequential readers and of walks. It uses them only under a lease, during which the node delays changes,
  * or after the node has confirmed them for this very request. The kernel is told nothing of this, and asks each time.
  *
  * Any thread. Errors are the codes of err.h.
@@ -14,6 +14,7 @@
 
 #define RELAY_PAGES_BYTES     MIB(48)
 #define RELAY_READAHEAD_BYTES MIB(16) /* for all readers together */
+#define RELAY_WALKS_BYTES     MIB(16) /* of small files */
 
 struct relay_cache;
 
@@ -31,5 +32,7 @@ NODISCARD int relay_cache_ask(struct relay_cache *c, struct relay_ask *a, bool o
                               struct buf **ret, struct bytes *ret_answer);
 /* So many lookups of the inode are to be forgotten. Returns how many of them the node has counted. */
 uint64_t relay_cache_forget(struct relay_cache *c, uint64_t ino, uint64_t lookups);
+/* Tells the node of the lookups and handles that walks have left over. Call it periodically. */
+void relay_cache_return_unused(struct relay_cache *c);
 /* Frees data that has been unused for long; true if there was any. Call it periodically; it sends no request. */
 bool relay_cache_expire(struct relay_cache *c);

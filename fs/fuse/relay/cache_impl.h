@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * cache_impl.h - what cache.c, directories.c, pages.c and readahead.c share.
+ * cache_impl.h - what cache.c, directories.c, pages.c, readahead.c, walk.c and batches.c share.
  *
  * All functions need the lock. Those that return an int may release it to ask the node, which invalidates pointers to
  * entries; their errors are the codes of err.h. Times are those of clock_boot_ns.
@@ -16,6 +16,14 @@ struct lease {
     uint64_t epoch, until_ns;
 };
 
+/* walk.c's. A credit is negative after concurrent messages have spent it. */
+struct walk {
+    int64_t name_credit, contents_credit;
+    size_t contents_max;     /* what the link carries in time */
+    unsigned reader_lookups; /* for so many more entries, files are opened ahead */
+    uint64_t refused_at;     /* relay_nodes.arrivals of a node that lacks GUEST_WALK */
+};
+
 struct relay_cache {
     struct relay_nodes *nodes;
     pthread_mutex_t lock; /* a leaf; guards what follows */
@@ -27,7 +35,10 @@ struct relay_cache {
     struct directories *directories;
     struct pages *pages;
     struct streams *streams;
-    /* For `raftfsctl top`. A thread's next GUEST_LEASE reports its count, unless another has taken its place. */
+    struct listings *listings;
+    struct batches *batches;
+    struct walk walk;
+    /* For `raftfsctl top`. A thread's next GUEST_LEASE or GUEST_WALK reports its count, unless another has taken its place. */
     struct cached_calls {
         uint32_t thread;
         uint16_t count;
@@ -65,6 +76,24 @@ NODISCARD int cache_pass_as(struct cache_call *k, uint32_t opcode, uint64_t node
 struct bytes cache_result(const struct cache_call *k);
 /* Replaces the call's reply. Returns the room for n bytes of result. error: a positive errno, or 0. */
 uint8_t *cache_reply(struct cache_call *k, int error, size_t n);
+/* For a GETXATTR of an inode without an ACL: answers it if it asks for that. */
+bool cache_deny_acl(struct cache_call *k);
+/* The count for a message of the call's thread. */
+uint16_t cache_take_cached_calls(const struct cache_call *k);
+
+/* --- walk.c and batches.c --- */
+
+void walk_init(struct walk *w);
+NODISCARD int walk_readdir(struct cache_call *k);
+/* It leaves the names that are not part of a walk to directories_lookup. */
+NODISCARD int walk_lookup(struct cache_call *k);
+/* Sees each other request that ends no leases. True: it has answered it. only_reads: as for relay_cache_ask. */
+bool walk_answer(struct cache_call *k, bool only_reads);
+void walk_return_unused(struct relay_cache *c); /* it releases the lock meanwhile */
+
+struct batches *batches_create(void);
+void batches_destroy(struct batches *all);
+uint64_t batches_forget(struct batches *all, uint64_t ino, uint64_t lookups);
 
 /* --- directories.c --- */
 

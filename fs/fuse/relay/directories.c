@@ -4,7 +4,8 @@
  *
  * A directory becomes known by the node's reply to such a request. From then on a GUEST_LEASE takes the place of the
  * request, so it costs no further message. It also renews the leases of the directories that were used lately, so one
- * message serves a whole path. Files are left out, since their leases would delay the writers of files that are polled.
+ * message serves a whole path. Files are left to walk.c, since leases at each lookup would delay the writers of files that
+ * are polled.
  */
 #include <sys/stat.h>
 #include "cluster/base/clock.h"
@@ -14,7 +15,6 @@
 #define DIRECTORIES_MAX 1024
 #define RECENT_NS       UINT64_C(250000000)
 #define PASSES_MAX      15U
-#define ACCESS_ACL      "system.posix_acl_access"
 
 /* A node that cannot cache a directory reads more for a GUEST_LEASE than for the request that it replaces. So after
  * each refusal, more requests are passed on as they are. */
@@ -346,9 +346,7 @@ int directories_getxattr(struct cache_call *k)
 {
     const struct directory *d = find(k->cache->directories, k->head.nodeid);
 
-    if (!d || d->has_acl || !lease_holds(k->cache, d->lease) ||
-        strcmp((const char *)k->arguments + sizeof(struct fuse_getxattr_in), ACCESS_ACL) != 0)
+    if (!d || d->has_acl || !lease_holds(k->cache, d->lease) || !cache_deny_acl(k))
         return cache_pass(k);
-    (void)cache_reply(k, ENODATA, 0);
     return 0;
 }

@@ -120,6 +120,7 @@ bool relay_tend(void *relay)
     pthread_mutex_lock(&r->lock);
     relay_send_forgets(r);
     pthread_mutex_unlock(&r->lock);
+    relay_cache_return_unused(r->cache);
     if (clock_mono_ns() - r->asked_ns > PROGRESS_PERIOD_NS) {
         ask_for_progress(r);
         r->asked_ns = clock_mono_ns();

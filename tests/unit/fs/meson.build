@@ -111,6 +111,7 @@ failover_fixture = static_library('failover_fixture', 'guest/failover_t.c',
   '../../../fs/fuse/relay/handover.c', '../../../fs/fuse/relay/handles.c', '../../../fs/fuse/relay/outcome.c',
   '../../../fs/fuse/relay/renames.c', '../../../fs/fuse/relay/reopen.c', '../../../fs/fuse/base/caller.c',
   '../../../fs/fuse/relay/cache.c', '../../../fs/fuse/relay/directories.c', '../../../fs/fuse/relay/pages.c',
+  '../../../fs/fuse/relay/batches.c', '../../../fs/fuse/relay/listings.c', '../../../fs/fuse/relay/walk.c',
   '../../../fs/fuse/relay/readahead.c', '../../../fs/fuse/relay/lost_locks.c', '../../../fs/fuse/base/lock_fence.c',
   '../../../fs/fuse/base/process_view.c', '../../../fs/fuse/base/caller_privilege.c', '../../../fs/fuse/relay/search.c',
   c_args: '-Dclient_nodes=network_nodes', # the fake client knows only one
@@ -125,6 +126,9 @@ test('fs-guest_silence', executable('test_fs_guest_silence', 'guest/guest_silenc
 test('fs-guest_quiet', executable('test_fs_guest_quiet', 'guest/guest_quiet.c', link_with: failover_fixture,
   link_args: ['-Wl,--wrap=clock_mono_ns', '-Wl,--wrap=cond_wait_until'], dependencies: guest_fixture_dep),
   suite: 'unit', timeout: 120)
+test('fs-guest_walk', executable('test_fs_guest_walk', 'guest/guest_walk.c', 'guest/lease_clock.c',
+  link_with: failover_fixture, link_args: '-Wl,--wrap=clock_boot_ns,--wrap=clock_wall_ns,--wrap=nanosleep',
+  dependencies: guest_fixture_dep), suite: 'unit', timeout: 120)
 foreach name : ['guest_contents', 'guest_leases', 'guest_workstation']
   test('fs-' + name, executable('test_fs_' + name, 'guest/' + name + '.c', 'guest/lease_clock.c',
     link_with: failover_fixture, link_args: ['-Wl,--wrap=clock_boot_ns', '-Wl,--wrap=nanosleep'],

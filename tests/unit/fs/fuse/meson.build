@@ -45,6 +45,7 @@ foreach path, t : {
     'fuse/relay/lost_locks.c', 'fuse/base/lock_fence.c', 'fuse/base/process_view.c',
     'fuse/base/barrier_debts.c', 'fuse/base/lineage.c', 'fuse/base/lock_names.c', 'fuse/base/writers.c',
     'fuse/kcache/dirty_pages.c', 'fuse/base/intake.c', 'fuse/base/workers.c',
+    'fuse/relay/batches.c', 'fuse/relay/listings.c', 'fuse/relay/walk.c',
     'fuse/relay/cache.c', 'fuse/relay/page_order.c', 'fuse/relay/directories.c', 'fuse/relay/pages.c', 'fuse/relay/readahead.c',
     '../cluster/client/cancel.c', '../cluster/client/withdrawal.c']},
   'relay/open_files': {'threads': true, 'sources': ['fuse/relay/open_files.c', 'fuse/relay/page_order.c', 'fuse/relay/kernel.c',

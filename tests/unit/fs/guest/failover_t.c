@@ -81,9 +81,12 @@ int client_ask_once(struct client *c UNUSED, struct client_once *o, unsigned *re
     const uint32_t opcode =
         get_le32(o->body.p + RELAY_HEAD + offsetof(struct fuse_in_header, opcode));
     const int status = intercept ? intercept(o->node, opcode) : 0;
-    if (status < 0) {
+    if (status) {
         struct enc e CLEANUP(enc_finish) = {0};
-        enc_files_reply(&e, &(struct msg_files_reply){.status = (uint16_t)-status});
+        const struct fuse_out_header error = {.len = sizeof(error), .error = -status};
+        enc_files_reply(
+            &e, status < 0 ? &(struct msg_files_reply){.status = (uint16_t)-status}
+                           : &(struct msg_files_reply){.answer = bytes_of(&error, sizeof(error))});
         *ret_type = MSG_files_reply;
         *ret = buf_copy(enc_view(&e));
         return 0;

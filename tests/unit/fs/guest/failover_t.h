@@ -30,7 +30,7 @@ extern bool delays;                  /* the next message fails, and stays in the
 extern bool holds_reply;             /* the next message is executed, but its sender gives up */
 extern void (*before_request)(void); /* runs once, while a request is on its way */
 extern void (*before_reply)(void);   /* runs once, while a reply is on its way */
-/* Sees each message first. A negative code: the node answers with that status instead. */
+/* Sees each message first. A negative code: the node answers with that status instead; a positive one: with that errno. */
 extern int (*intercept)(uint32_t node, uint32_t opcode);
 extern bool sends_no_states; /* as in a generation that has not asked for them */
 

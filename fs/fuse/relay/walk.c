@@ -1,0 +1,288 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * walk.c - fetches ahead of a program that goes through a directory, and answers its requests about those entries.
+ *
+ * The first LOOKUP of a listed name becomes a GUEST_WALK, so it costs no further message. That also brings the entries
+ * that should follow, and for a program that reads them, a handle and the contents of each small file.
+ *
+ * A guess is wasted if it is wrong, or if the program does not get to it within the lease. So guesses are paid from a
+ * *credit*, which only use refills.
+ */
+#include <sys/stat.h>
+#include "cluster/base/clock.h"
+#include "fs/fuse/relay/batches.h"
+#include "fs/fuse/relay/failover_impl.h"
+#include "fs/fuse/relay/listings.h"
+
+/* A guess costs NAME_PRICE, and a LOOKUP that has none earns 1. The first use of a guess pays for two more. */
+#define NAME_PRICE      4
+#define NAME_CREDIT_MAX (NAME_PRICE * 2 * GUEST_WALK_NAMES_MAX)
+/* Contents take time on a slow link. Reading them pays them back, and any reading earns this part of its bytes. */
+#define WASTE_SHARE  8
+#define CONTENTS_MIN KIB(16)
+/* A program reads the files if it has opened one of the last so many. */
+#define READER_LOOKUPS 8
+#define SMALL_CONTENTS KIB(32) /* with the entries, such a reply is small as in relay_ask */
+
+void walk_init(struct walk *w)
+{
+    *w = (struct walk){.name_credit = NAME_CREDIT_MAX / 8,
+                       .contents_credit = GUEST_WALK_CONTENTS_MAX / 4,
+                       .contents_max = 2 * CONTENTS_MIN};
+}
+
+/* --- credit --- */
+
+static void earn_names(struct walk *w, int64_t credit)
+{
+    w->name_credit = MIN(w->name_credit + credit, NAME_CREDIT_MAX);
+}
+
+static void earn_contents(struct walk *w, size_t used, bool was_fetched)
+{
+    const size_t earned = used / WASTE_SHARE + (was_fetched ? used : 0);
+
+    w->contents_credit =
+        MIN(w->contents_credit + (int64_t)earned, 2 * (int64_t)GUEST_WALK_CONTENTS_MAX);
+}
+
+/* Half of each credit stays for the next message, in case this one is wasted. */
+static unsigned affordable_names(const struct walk *w)
+{
+    return (unsigned)CLAMP((w->name_credit / NAME_PRICE + 1) / 2, 0, GUEST_WALK_NAMES_MAX - 1);
+}
+
+static uint32_t affordable_contents(const struct relay_cache *c)
+{
+    const struct walk *w = &c->walk;
+
+    if (w->reader_lookups == 0 || w->contents_credit < (int64_t)CONTENTS_MIN)
+        return 0;
+    return (uint32_t)MIN(MIN((size_t)w->contents_credit / 2, w->contents_max), c->readahead);
+}
+
+/* The program is to have half of the lease. */
+static void pace(struct walk *w, size_t contents, uint64_t took_ns)
+{
+    const uint64_t in_time = contents * (GUEST_LEASE_NS / 2) / MAX(took_ns, 1);
+
+    if (took_ns > GUEST_LEASE_NS / 2)
+        w->contents_max = MAX(w->contents_max / 2, CONTENTS_MIN);
+    else
+        w->contents_max = CLAMP(in_time, w->contents_max, GUEST_WALK_CONTENTS_MAX);
+}
+
+/* --- GUEST_WALK --- */
+
+/* Returns where its names begin. */
+static size_t encode_request(struct cache_call *k, struct enc *ret)
+{
+    struct relay_cache *c = k->cache;
+    struct guest_walk_in in = {.cached_calls = cache_take_cached_calls(k),
+                               .contents = affordable_contents(c)};
+    const char *names[GUEST_WALK_NAMES_MAX] = {(const char *)k->arguments};
+    const unsigned n =
+        1 + listings_guess(c->listings, k->head.nodeid, affordable_names(&c->walk), names + 1);
+
+    batches_expire(c);
+    (void)enc_room(ret, sizeof(in));
+    in.n_returns = (uint16_t)batches_take_returns(c->batches, ret);
+    memcpy(ret->p, &in, sizeof(in));
+    const size_t names_at = ret->n;
+    for (unsigned i = 0; i < n; i++)
+        if (i == 0 || !batches_find_name(c, k->head.nodeid, names[i]))
+            enc_raw(ret, names[i], strlen(names[i]) + 1);
+    return names_at;
+}
+
+/* Takes over the call's reply, and charges for it. The batch is empty if that is malformed. */
+static struct batch *decode_reply(struct cache_call *k, struct bytes names, struct lease lease)
+{
+    struct walk *w = &k->cache->walk;
+    struct dec d = dec_of(cache_result(k));
+    const size_t most = MIN(d.n / sizeof(struct guest_entry), GUEST_WALK_NAMES_MAX);
+    struct batch *b = g_malloc(sizeof(*b) + most * sizeof(*b->entries));
+
+    *b = (struct batch){.lease = lease,
+                        .caller = {k->head.uid, k->head.gid},
+                        .request = buf_copy(names),
+                        .reply = TAKE(k->reply)};
+    for (size_t at = 0; at < names.n && d.n >= sizeof(struct guest_entry);) {
+        struct batch_entry e = {.parent = k->head.nodeid,
+                                .name = (const char *)b->request->data + at};
+        memcpy(&e.is, dec_take(&d, sizeof(e.is)), sizeof(e.is));
+        e.ino = e.is.attr.ino;
+        if (e.is.opened.fh) {
+            e.handle = HANDLE_UNUSED;
+            e.contents = dec_raw(&d, e.is.attr.size);
+            w->contents_credit -= (int64_t)(e.contents.n + GUEST_WALK_OPEN_COST);
+        }
+        if (!dec_ok(&d) || (at == 0 && !(e.is.flags & GUEST_FOUND)))
+            break;
+        if (e.is.flags & GUEST_FOUND)
+            b->entries[b->n++] = e;
+        w->name_credit -= at > 0 ? NAME_PRICE : 0;
+        at += strlen(e.name) + 1;
+    }
+    return b;
+}
+
+static void reply_with_entry(struct cache_call *k, struct batch_entry *e)
+{
+    const struct fuse_entry_out out = {.nodeid = e->ino, .attr = e->is.attr};
+
+    batches_count_lookup(k->cache->batches, e);
+    memcpy(cache_reply(k, 0, sizeof(out)), &out, sizeof(out));
+}
+
+static int fetch(struct cache_call *k)
+{
+    struct relay_cache *c = k->cache;
+    struct enc request CLEANUP(enc_finish) = {0};
+    const uint64_t sent_ns = clock_boot_ns(), arrivals = c->nodes->arrivals;
+    const struct lease lease = {c->epoch, sent_ns + GUEST_LEASE_NS};
+    const bool small = affordable_contents(c) <= SMALL_CONTENTS;
+    const size_t names_at = encode_request(k, &request);
+    const int r = cache_pass_as(k, GUEST_WALK, k->head.nodeid, enc_view(&request), small);
+    const int error = relay_error_of(k->answer);
+
+    if (error == ENOSYS) {
+        c->walk.refused_at = arrivals;
+        return directories_lookup(k);
+    }
+    if (r || error)
+        return r;
+    pace(&c->walk, k->answer.n, clock_boot_ns() - sent_ns);
+    struct batch *b = decode_reply(k, bytes_of(request.p + names_at, request.n - names_at), lease);
+    batches_add(c->batches, b);
+    if (b->n == 0)
+        return directories_lookup(k);
+    reply_with_entry(k, &b->entries[0]);
+    return 0;
+}
+
+void walk_return_unused(struct relay_cache *c)
+{
+    bool is_told = true;
+
+    batches_expire(c);
+    while (is_told) {
+        struct enc request CLEANUP(enc_finish) = {0};
+        struct guest_walk_in in = {0};
+        (void)enc_room(&request, sizeof(in));
+        in.n_returns = (uint16_t)batches_take_returns(c->batches, &request);
+        if (in.n_returns == 0)
+            return;
+        memcpy(request.p, &in, sizeof(in));
+        pthread_mutex_unlock(&c->lock);
+        is_told = relay_nodes_tell(c->nodes, 0, GUEST_WALK, enc_view(&request));
+        pthread_mutex_lock(&c->lock);
+        if (!is_told) /* the mount may be moving to another node, with the handles */
+            batches_keep_returns(c->batches,
+                                 bytes_of(request.p + sizeof(in), request.n - sizeof(in)));
+    }
+}
+
+/* --- requests --- */
+
+static bool is_for_caller(const struct cache_call *k, const struct batch_entry *e)
+{
+    return e->batch->caller.uid == k->head.uid && e->batch->caller.gid == k->head.gid;
+}
+
+int walk_lookup(struct cache_call *k)
+{
+    struct relay_cache *c = k->cache;
+    struct walk *w = &c->walk;
+    const char *name = (const char *)k->arguments;
+    const bool is_next = k->head.uid != GUEST_ANY_USER &&
+                         listings_note_lookup(c->listings, k->head.nodeid, name, clock_boot_ns());
+    struct batch_entry *e = batches_find_name(c, k->head.nodeid, name);
+
+    if (is_next && w->reader_lookups > 0)
+        w->reader_lookups--;
+    if (e && is_for_caller(k, e)) {
+        earn_names(w, e->was_looked_up ? 0 : 3 * NAME_PRICE);
+        reply_with_entry(k, e);
+        return 0;
+    }
+    if (!is_next || !cache_wants_leases(c) || w->refused_at == c->nodes->arrivals)
+        return directories_lookup(k);
+    earn_names(w, 1);
+    return fetch(k);
+}
+
+static bool answer_open(struct cache_call *k, struct batch_entry *e)
+{
+    const uint32_t flags = get_le32(k->arguments + offsetof(struct fuse_open_in, flags));
+
+    if (flags != O_RDONLY)
+        return false;
+    const bool has_handle = e->handle == HANDLE_UNUSED && is_for_caller(k, e);
+    k->cache->walk.reader_lookups = READER_LOOKUPS;
+    earn_contents(&k->cache->walk, GUEST_WALK_OPEN_COST, has_handle);
+    if (!has_handle)
+        return false;
+    e->handle = HANDLE_OPEN;
+    memcpy(cache_reply(k, 0, sizeof(e->is.opened)), &e->is.opened, sizeof(e->is.opened));
+    return true;
+}
+
+static bool answer_read(struct cache_call *k, const struct batch_entry *e, bool has_contents)
+{
+    struct fuse_read_in in;
+
+    memcpy(&in, k->arguments, sizeof(in));
+    const uint64_t from = MIN(in.offset, e->is.attr.size);
+    const size_t n = MIN(in.size, e->is.attr.size - from);
+    has_contents = has_contents && !(in.flags & GUEST_O_DIRECT);
+    earn_contents(&k->cache->walk, n, has_contents);
+    if (has_contents)
+        memcpy(cache_reply(k, 0, n), e->contents.p + from, n);
+    return has_contents;
+}
+
+/* Any other request may leave something on the node that has to end with the RELEASE, such as a lock. */
+static bool answer_for_handle(struct cache_call *k, struct batch_entry *e, bool only_reads)
+{
+    const bool is_ours = e->handle == HANDLE_OPEN && get_le64(k->arguments) == e->is.opened.fh;
+
+    if (k->head.opcode == FUSE_READ && answer_read(k, e, is_ours && only_reads))
+        return true;
+    if (!is_ours)
+        return false;
+    e->handle = k->head.opcode == FUSE_RELEASE ? HANDLE_RELEASED : HANDLE_NONE;
+    if (e->handle == HANDLE_RELEASED)
+        (void)cache_reply(k, 0, 0);
+    return e->handle == HANDLE_RELEASED;
+}
+
+bool walk_answer(struct cache_call *k, bool only_reads)
+{
+    struct batch_entry *e = batches_find(k->cache, k->head.nodeid);
+
+    if (!e)
+        return false;
+    const struct fuse_attr_out attr = {.attr = e->is.attr};
+    switch (k->head.opcode) {
+    case FUSE_GETATTR:
+        memcpy(cache_reply(k, 0, sizeof(attr)), &attr, sizeof(attr));
+        return true;
+    case FUSE_GETXATTR:
+        return !(e->is.flags & GUEST_HAS_ACL) && cache_deny_acl(k);
+    case FUSE_OPEN:
+        return answer_open(k, e);
+    default:
+        return guest_names_handle(k->head.opcode) && answer_for_handle(k, e, only_reads);
+    }
+}
+
+int walk_readdir(struct cache_call *k)
+{
+    const int r = cache_pass(k);
+
+    listings_add(k->cache->listings, k->head.nodeid,
+                 get_le64(k->arguments + offsetof(struct fuse_read_in, offset)), cache_result(k),
+                 clock_boot_ns());
+    return r;
+}

@@ -1,0 +1,208 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * walk.c - GUEST_WALK. It tells a guest nothing that a LOOKUP, an OPEN and a READ of each name would not, and makes the
+ * same checks.
+ *
+ * A program waits for the first name. The others are the mount's guess, and of use only under a lease. So the reply
+ * ends as soon as going on would use up much of that.
+ */
+#include <unistd.h>
+#include "cluster/base/clock.h"
+#include "fs/coherence.h"
+#include "fs/core/core.h"
+#include "fs/fuse_attr.h"
+#include "fs/guest/impl.h"
+
+#define WORK_NS (GUEST_LEASE_NS / 5)
+/* A file that has changed so lately is likely to change again, and its writer would wait. */
+#define QUIET_NS (1000 * MS_NS)
+
+struct walk {
+    struct op *op;
+    struct lease_grant directory; /* covers the names, and the permission to search */
+    bool opens;
+    uint32_t room; /* what is left of guest_walk_in.contents */
+};
+
+/* Returns their number, or -EINVAL or -ENAMETOOLONG. */
+static int parse_names(struct dec *d, const char *ret[GUEST_WALK_NAMES_MAX])
+{
+    int n = 0;
+
+    for (; d->n > 0; n++) {
+        const int rc = n < GUEST_WALK_NAMES_MAX ? op_take_string(d, 'n', &ret[n]) : -EINVAL;
+        if (rc)
+            return rc;
+    }
+    return n;
+}
+
+static void take_back(struct op *r, struct bytes returns)
+{
+    struct guest_return one;
+
+    for (size_t at = 0; at < returns.n; at += sizeof(one)) {
+        memcpy(&one, returns.p + at, sizeof(one));
+        handle_close(r, one.handle);
+        inode_forget(r->guest, one.nodeid, 1);
+    }
+}
+
+/* --- one entry --- */
+
+/* The mount's own writes through a handle that it has already would wait for the lease. *a: in, as found; out, as
+ * leased. */
+static bool lease_entry(const struct walk *w, const char *name, struct volume_attr *a)
+{
+    const struct op *r = w->op;
+    struct lease_grant lease;
+    uint64_t hash;
+
+    if (clock_wall_ns() - a->ctime_ns < QUIET_NS ||
+        (!S_ISDIR(a->mode) && inode_is_open(r->guest, a->ino)) ||
+        volume_name_until(r->volume, r->ino, name, a->ino, &hash) < w->directory.until_ns ||
+        !lease_grant(&r->guest->holder, guest_generation(&r->head), a->ino, &lease))
+        return false;
+    *a = lease.attr;
+    return true;
+}
+
+static bool fits(const struct walk *w, const struct volume_attr *a)
+{
+    return a->size <= FS_INODE_STRIPE && a->size + GUEST_WALK_OPEN_COST <= w->room;
+}
+
+/* The blocks of so small a file change only together with its inode. A write on this node that began before the lease
+ * may be in the buffer by now, and could still be lost. */
+static bool answer_contents(struct op *r, struct volume_file *file, const struct volume_attr *a)
+{
+    struct valid_attr after;
+
+    return volume_read(file, enc_room(r->answer, a->size), a->size, 0) == (int64_t)a->size &&
+           volume_get_valid_attr(r->volume, a->ino, &after) &&
+           after.attr.data_version == a->data_version;
+}
+
+/* Appends the contents of a leased file. Returns zeros, and appends nothing, if it has not opened it. */
+static struct guest_open_out open_ahead(struct op *r, const struct volume_attr *a)
+{
+    const size_t before = r->answer->n;
+    struct guest_open_out out = {0};
+    struct volume_file *file;
+
+    if (op_may(r, a->ino, R_OK) || volume_file_open(r->volume, a->ino, O_RDONLY, &r->who, &file))
+        return out;
+    if (!answer_contents(r, file, a))
+        volume_file_close(file);
+    else if (handle_add_ahead(r, a->ino, file, &out.fh) == 0)
+        out.stamp = stamps_peek(r->guest->all->stamps, a->ino, r->guest->id);
+    if (out.fh)
+        r->read_ahead += (uint32_t)a->size;
+    else
+        r->answer->n = before;
+    return out;
+}
+
+/* Takes over a reference. */
+static void answer_entry(struct walk *w, const char *name, const struct volume_attr *a,
+                         bool is_leased)
+{
+    struct op *r = w->op;
+    const size_t at = r->answer->n;
+    struct guest_entry entry = {.flags = GUEST_FOUND | (is_leased ? GUEST_LEASED : 0) |
+                                         (a->has_acl ? GUEST_HAS_ACL : 0),
+                                .attr = fuse_attr_of(a)};
+
+    r->name = name;
+    inode_found(r, a);
+    (void)enc_room(r->answer, sizeof(entry));
+    if (is_leased && S_ISREG(a->mode) && fits(w, a)) {
+        w->room -= (uint32_t)a->size + GUEST_WALK_OPEN_COST;
+        entry.opened = open_ahead(r, a);
+    }
+    memcpy(r->answer->p + at, &entry, sizeof(entry));
+}
+
+/* --- the names --- */
+
+/* A program that reads files will be busy with this one for longer than the lease lasts. */
+static bool is_too_large(const struct walk *w, const struct volume_attr *a)
+{
+    return w->opens && S_ISREG(a->mode) && !fits(w, a);
+}
+
+/* .. and so it may be with a directory. */
+static bool ends_reply(const struct walk *w, const struct volume_attr *a)
+{
+    return is_too_large(w, a) || (w->opens && S_ISDIR(a->mode));
+}
+
+/* False: the reply ends. */
+static bool answer_guess(struct walk *w, const char *name)
+{
+    struct op *r = w->op;
+    struct volume_attr a;
+    const int rc = op_find_name(r, name, &a);
+
+    if (rc && rc != -ENOENT)
+        return false;
+    if (rc == 0 && is_too_large(w, &a)) {
+        volume_unref(r->volume, a.ino, 1);
+        return false;
+    }
+    if (rc == 0 && lease_entry(w, name, &a)) {
+        const bool goes_on = !ends_reply(w, &a);
+        answer_entry(w, name, &a, true);
+        return goes_on;
+    }
+    if (rc == 0)
+        volume_unref(r->volume, a.ino, 1);
+    op_answer(r, &(struct guest_entry){0}, sizeof(struct guest_entry));
+    return true;
+}
+
+static int answer_names(struct op *r, const char *const *names, unsigned n)
+{
+    struct walk w = {.op = r};
+    struct volume_attr first;
+    int rc = op_may(r, r->ino, X_OK);
+
+    if (rc == 0)
+        rc = op_find_name(r, names[0], &first);
+    if (rc)
+        return rc;
+    w.room = handles_are_plentiful(r) ? r->in.walk.contents : 0;
+    w.opens = w.room > 0;
+    const uint64_t until_ns = clock_boot_ns() + WORK_NS;
+    const struct patience before = patience_begin(GUEST_LEASE_NS / MS_NS);
+    const bool has_directory =
+        lease_count_spare(&r->guest->holder) > n &&
+        lease_grant(&r->guest->holder, guest_generation(&r->head), r->ino, &w.directory) &&
+        op_may(r, r->ino, X_OK) == 0; /* as of the lease */
+    const bool is_leased = has_directory && lease_entry(&w, names[0], &first);
+    bool goes_on = has_directory && !ends_reply(&w, &first);
+    answer_entry(&w, names[0], &first, is_leased);
+    for (unsigned i = 1; goes_on && i < n && clock_boot_ns() < until_ns; i++)
+        goes_on = answer_guess(&w, names[i]);
+    patience_end(before);
+    return 0;
+}
+
+int op_walk(struct op *r)
+{
+    const struct guest_walk_in *in = &r->in.walk;
+    const char *names[GUEST_WALK_NAMES_MAX];
+    struct dec d = dec_of(r->data);
+    const struct bytes returns = dec_raw(&d, in->n_returns * sizeof(struct guest_return));
+
+    if (!dec_ok(&d) || in->n_returns > GUEST_RETURNS_MAX || in->contents > GUEST_WALK_CONTENTS_MAX)
+        return -EINVAL;
+    const int n = parse_names(&d, names);
+    if (n < 0)
+        return n;
+    take_back(r, returns);
+    if (n == 0)
+        return 0;
+    const int rc = inode_find(r, r->head.nodeid, &r->ino);
+    return rc ?: answer_names(r, names, (unsigned)n);
+}

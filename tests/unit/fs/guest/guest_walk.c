@@ -1,0 +1,551 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A guest fetches ahead of a program that goes through a directory: in few messages, and nothing stale or forbidden. */
+#include <stdio.h>
+#include "cluster/base/rng.h"
+#include "fs/guest/impl.h"
+#include "tests/unit/fs/guest/failover_t.h"
+#include "tests/unit/fs/guest/lease_clock.h"
+
+#define FILES      300
+#define ANN        1000
+#define ACCESS_ACL "system.posix_acl_access"
+
+static struct volume *elsewhere;
+static fs_ino dir;    /* /home/d; each of its files holds its own name */
+static GStrv listed;  /* their names, in the order of the last listing */
+static fs_ino second; /* the file of listed[1] */
+static uint64_t aged_ns;
+
+/* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's names */
+uint64_t __real_clock_wall_ns(void);
+uint64_t __wrap_clock_wall_ns(void);
+
+uint64_t __wrap_clock_wall_ns(void)
+{
+    return __real_clock_wall_ns() + aged_ns;
+}
+/* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
+
+static void age_files(void)
+{
+    aged_ns += 10000 * MS;
+}
+
+static void write_elsewhere(fs_ino ino, const char *text)
+{
+    struct volume_file *to = open_file(elsewhere, ino, O_WRONLY | O_TRUNC);
+
+    put(to, text, 0);
+    T_OK(volume_flush(to));
+    volume_file_close(to);
+}
+
+static void chmod_elsewhere(fs_ino ino, uint32_t mode)
+{
+    struct volume_attr now;
+
+    T_OK(volume_setattr(elsewhere, ino, &root, VOLUME_MODE, &(struct volume_attr){.mode = mode},
+                        &now));
+}
+
+static void list(void)
+{
+    g_strfreev(listed);
+    listed = g_strsplit(k_list(&program, dir) + strlen(". .. "), " ", -1);
+}
+
+static int set_up_directory(void **state)
+{
+    (void)set_up(state);
+    T_OK(k_release(&program, f, fh));
+    elsewhere = observer.m.v;
+    dir = make_dir(elsewhere, observer.home, "d");
+    for (unsigned i = 0; i < FILES; i++) {
+        g_autofree char *name = g_strdup_printf("f%u", i);
+        write_elsewhere(make_file(elsewhere, dir, name), name);
+    }
+    age_files();
+    assert_int_equal(k_lookup(&program, TOP, "d"), dir);
+    list();
+    second = find(elsewhere, dir, listed[1]);
+    (void)take_slept_ns();
+    return 0;
+}
+
+static int tear_down_directory(void **state)
+{
+    g_strfreev(TAKE(listed));
+    return tear_down(state);
+}
+
+#define WALK(name) TEST_WITH(name, set_up_directory, tear_down_directory)
+
+static struct fuse_attr stat_of(const char *name)
+{
+    struct fuse_attr attr;
+
+    T_OK(k_getattr(&program, (uint64_t)T_COUNT(k_lookup(&program, dir, name)), &attr));
+    return attr;
+}
+
+static void assert_holds(const char *name, const char *text)
+{
+    const fs_ino ino = stat_of(name).ino;
+    uint64_t handle;
+
+    T_OK(k_open(&program, ino, O_RDONLY, &handle));
+    assert_string_equal(k_read(&program, ino, handle), text);
+    T_OK(k_flush(&program, ino, handle, 1));
+    T_OK(k_release(&program, ino, handle));
+}
+
+static void stat_file(const char *name)
+{
+    assert_int_equal(stat_of(name).size, strlen(name));
+}
+
+static void read_file(const char *name)
+{
+    assert_holds(name, name);
+}
+
+static uint64_t messages_of_walk(void (*visit)(const char *name))
+{
+    const uint64_t before = messages;
+
+    for (unsigned i = 0; listed[i]; i++)
+        visit(listed[i]);
+    return messages - before;
+}
+
+/* Afterwards the mount has the entry, a handle and the contents of `second`. */
+static void fetch_second(void)
+{
+    read_file(listed[0]);
+    pass_time(LEASE_HOLD_NS);
+    list();
+    read_file(listed[0]);
+    const uint64_t before = messages;
+    stat_file(listed[1]);
+    assert_int_equal(messages, before);
+    assert_true(inode_is_open(servers[1].guests->mounts->pdata[0], second));
+}
+
+static unsigned handles_on_node(void)
+{
+    return servers[1].guests->handles;
+}
+
+static void return_unused(void)
+{
+    pass_time(LEASE_HOLD_NS);
+    relay_cache_return_unused(relay_cache);
+}
+
+/* --- what it saves --- */
+
+WALK(a_stat_of_each_listed_file_takes_few_messages)
+{
+    assert_in_range(messages_of_walk(stat_file), 1, FILES / 30);
+}
+
+WALK(so_does_reading_each)
+{
+    assert_in_range(messages_of_walk(read_file), 1, FILES / 4);
+    pass_time(LEASE_HOLD_NS);
+    list();
+    assert_in_range(messages_of_walk(read_file), 1, FILES / 30);
+}
+
+static int by_name(const void *one, const void *two)
+{
+    return strcmp(*(char *const *)one, *(char *const *)two);
+}
+
+static int by_inode(const void *one, const void *two)
+{
+    const fs_ino a = find(elsewhere, dir, *(char *const *)one);
+    const fs_ino b = find(elsewhere, dir, *(char *const *)two);
+
+    return (a > b) - (a < b);
+}
+
+WALK(the_program_may_sort_by_name)
+{
+    qsort(listed, FILES, sizeof(*listed), by_name);
+    assert_in_range(messages_of_walk(stat_file), 1, FILES / 30);
+}
+
+WALK(or_by_inode)
+{
+    qsort(listed, FILES, sizeof(*listed), by_inode);
+    assert_in_range(messages_of_walk(stat_file), 1, FILES / 30);
+}
+
+WALK(the_mount_knows_that_a_file_has_no_acl)
+{
+    const struct fuse_getxattr_in in = {.size = 4096};
+
+    fetch_second();
+    const uint64_t before = messages;
+    T_ERRNO(ENODATA, ASK(&program, FUSE_GETXATTR, second, &in, ACCESS_ACL));
+    assert_int_equal(messages, before);
+}
+
+static void read_slowly(const char *name)
+{
+    read_file(name);
+    pass_time(LEASE_HOLD_NS);
+}
+
+WALK(a_program_that_is_too_slow_for_the_leases_fetches_little_in_vain)
+{
+    g_autofree char *text = g_strnfill(KIB(16), 'x');
+
+    for (unsigned i = 0; i < FILES; i++)
+        write_elsewhere(find(elsewhere, dir, listed[i]), text);
+    age_files();
+    const uint64_t before = received;
+    for (unsigned i = 0; i < FILES; i++) {
+        const fs_ino ino = stat_of(listed[i]).ino;
+        struct fuse_read_in in = {.size = KIB(16)};
+        T_OK(k_open(&program, ino, O_RDONLY, &in.fh));
+        T_OK(ASK(&program, FUSE_READ, ino, &in, NULL));
+        T_OK(k_release(&program, ino, in.fh));
+        pass_time(LEASE_HOLD_NS);
+    }
+    assert_in_range(received - before, FILES * KIB(16), FILES * KIB(16) * 6 / 5);
+}
+
+WALK(and_sends_fewer_messages_than_requests)
+{
+    assert_in_range(messages_of_walk(read_slowly), FILES, FILES * 4);
+}
+
+/* --- changes show at once --- */
+
+WALK(another_mounts_chmod_shows_at_once)
+{
+    fetch_second();
+    chmod_elsewhere(second, 0600);
+    assert_int_equal(stat_of(listed[1]).mode & 0777, 0600);
+}
+
+WALK(so_does_its_write)
+{
+    fetch_second();
+    write_elsewhere(second, "new");
+    assert_holds(listed[1], "new");
+}
+
+WALK(also_through_a_handle_that_was_opened_ahead)
+{
+    uint64_t handle;
+
+    fetch_second();
+    T_OK(k_open(&program, second, O_RDONLY, &handle));
+    write_elsewhere(second, "new");
+    assert_string_equal(k_read(&program, second, handle), "new");
+}
+
+WALK(so_does_its_rename)
+{
+    fetch_second();
+    T_OK(volume_rename(elsewhere, dir, listed[1], dir, listed[2], 0, &root));
+    assert_int_equal(k_lookup(&program, dir, listed[1]), -ENOENT);
+    assert_holds(listed[2], listed[1]);
+}
+
+WALK(so_does_the_buffered_write_of_another_guest_of_the_node)
+{
+    struct kernel neighbour = kernel_of(&observer, "/home", 12);
+    uint64_t writer;
+
+    neighbour.guests = servers[1].guests;
+    T_OK(k_open(&neighbour, second, O_WRONLY, &writer));
+    fetch_second();
+    T_OK(k_write(&neighbour, second, writer, "a new text"));
+    assert_holds(listed[1], "a new text");
+    kernel_end(&neighbour);
+}
+
+WALK(the_mounts_own_write_shows_at_once_and_does_not_wait)
+{
+    uint64_t writer;
+
+    fetch_second();
+    T_OK(k_open(&program, second, O_WRONLY, &writer));
+    list();
+    read_file(listed[0]);
+    T_OK(k_write(&program, second, writer, "a new text"));
+    assert_holds(listed[1], "a new text");
+    assert_int_equal(take_slept_ns(), 0);
+}
+
+WALK(a_walk_reads_what_other_mounts_have_left_whenever_they_write)
+{
+    g_autoptr(GHashTable) texts = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+    struct rng rng;
+
+    rng_seed(&rng, t_seed());
+    for (unsigned step = 0, at = 0; step < 10 * FILES; step++, at = (at + 1) % FILES) {
+        if (at == 0)
+            list();
+        const char *victim = listed[(at + rng_below(&rng, 8)) % FILES];
+        if (rng_below(&rng, 100) == 0) {
+            char *text = g_strdup_printf("%u", step);
+            write_elsewhere(find(elsewhere, dir, victim), text);
+            g_hash_table_insert(texts, g_strdup(victim), text);
+        }
+        assert_holds(listed[at], g_hash_table_lookup(texts, listed[at]) ?: listed[at]);
+        if (rng_below(&rng, 30) == 0) {
+            pass_time(LEASE_BAR_NS);
+            age_files();
+        }
+    }
+    return_unused();
+    assert_int_equal(handles_on_node(), 0);
+}
+
+/* --- handles that were opened ahead --- */
+
+WALK(such_a_handle_outlasts_the_files_name)
+{
+    uint64_t handle;
+
+    fetch_second();
+    T_OK(k_open(&program, second, O_RDONLY, &handle));
+    T_OK(volume_unlink(elsewhere, dir, listed[1], &root));
+    return_unused();
+    assert_string_equal(k_read(&program, second, handle), listed[1]);
+}
+
+WALK(its_release_ends_its_lock_at_once)
+{
+    uint64_t handle;
+
+    fetch_second();
+    T_OK(k_open(&program, second, O_RDONLY, &handle));
+    T_OK(k_lock(&program, FUSE_SETLK, second, handle, 1, F_RDLCK));
+    T_OK(k_release(&program, second, handle));
+    assert_false(locks_held(servers[1].guests->mounts->pdata[0], second));
+}
+
+WALK(the_node_gets_back_the_handles_that_no_program_has)
+{
+    fetch_second();
+    return_unused();
+    assert_int_equal(handles_on_node(), 0);
+}
+
+WALK(and_forgets_what_the_kernel_has_never_seen_or_has_forgotten)
+{
+    struct guest *g = servers[1].guests->mounts->pdata[0];
+    const unsigned before = g_hash_table_size(g->inodes);
+    const fs_ino first = stat_of(listed[0]).ino;
+
+    stat_file(listed[0]);
+    assert_int_equal(relay_cache_forget(relay_cache, first, 2), 1);
+    return_unused();
+    assert_int_equal(g_hash_table_size(g->inodes), before + 1);
+}
+
+static void tick_in_a_minute(void)
+{
+    struct guest *g = servers[1].guests->mounts->pdata[0];
+    const uint64_t then_ns = clock_mono_ns() + GUEST_SILENCE_MS * MS;
+    const uint64_t poll[] = {GUEST_BY_OTHERS, second};
+
+    T_OK(ASK(&program, GUEST_STAMPS, TOP, &poll, NULL));
+    g->heard_ns = then_ns;
+    guests_tick(servers[1].guests, then_ns);
+}
+
+WALK(after_a_crash_of_the_mount_it_keeps_only_the_handles_that_are_polled)
+{
+    uint64_t handle;
+
+    fetch_second();
+    T_OK(k_open(&program, second, O_RDONLY, &handle));
+    restart_process();
+    assert_true(handles_on_node() > 1);
+    tick_in_a_minute();
+    assert_int_equal(handles_on_node(), 1);
+}
+
+WALK(a_mount_with_many_open_files_gets_none_ahead)
+{
+    uint64_t handle;
+
+    for (unsigned i = 0; i < HANDLES_MAX / 2; i++)
+        T_OK(k_open(&program, f, O_RDONLY, &handle));
+    for (unsigned i = 0; i < FILES / 2; i++)
+        read_file(listed[i]);
+    assert_int_equal(handles_on_node(), HANDLES_MAX / 2);
+}
+
+/* --- what it costs others --- */
+
+WALK(a_file_that_was_not_listed_delays_no_writer)
+{
+    const fs_ino polled = make_file(elsewhere, dir, "polled");
+
+    age_files();
+    (void)stat_of("polled");
+    chmod_elsewhere(polled, 0600);
+    assert_int_equal(take_slept_ns(), 0);
+}
+
+WALK(nor_does_one_that_has_just_changed)
+{
+    chmod_elsewhere(second, 0600);
+    (void)messages_of_walk(stat_file);
+    chmod_elsewhere(second, 0644);
+    assert_int_equal(take_slept_ns(), 0);
+}
+
+WALK(a_writer_of_all_files_waits_for_one_lease)
+{
+    for (unsigned i = 0; i + 1 < FILES; i++) {
+        stat_file(listed[i]);
+        chmod_elsewhere(find(elsewhere, dir, listed[i + 1]), 0600);
+    }
+    assert_int_equal(take_slept_ns(), LEASE_HOLD_NS);
+}
+
+/* --- a node of 0.7.0 --- */
+
+static unsigned refused_walks;
+
+static int lack_walk(uint32_t node UNUSED, uint32_t opcode)
+{
+    refused_walks += opcode == GUEST_WALK;
+    return opcode == GUEST_WALK ? ENOSYS : 0;
+}
+
+WALK(a_node_that_lacks_the_request_gets_it_only_once)
+{
+    intercept = lack_walk;
+    (void)messages_of_walk(read_file);
+    assert_int_equal(refused_walks, 1);
+}
+
+/* --- what a guest may learn --- */
+
+static int ask_walk(struct kernel *k, uint64_t nodeid, const char *name, const char *guess)
+{
+    const struct guest_walk_in in = {.contents = GUEST_WALK_CONTENTS_MAX};
+
+    age_files();
+    return ASK(k, GUEST_WALK, nodeid, &in, name, guess);
+}
+
+/* Of a reply in which only the last file has contents. */
+static struct guest_entry entry_at(const struct kernel *k, unsigned i)
+{
+    struct guest_entry entry;
+
+    assert_true(answer_of(k).n >= (i + 1) * sizeof(entry));
+    memcpy(&entry, answer_of(k).p + i * sizeof(entry), sizeof(entry));
+    return entry;
+}
+
+TEST(it_learns_nothing_of_a_directory_outside_its_own)
+{
+    struct node n = node_begin();
+
+    (void)make_file(n.m.v, n.bob_ino, "f");
+    T_ERRNO(ESTALE, ask_walk(&n.ann, n.bob_ino, "f", NULL));
+    node_end(&n);
+}
+
+TEST(nor_of_one_that_its_user_may_not_search)
+{
+    struct node n = node_begin();
+    const uint64_t closed = (uint64_t)T_COUNT(k_mkdir(&n.ann, TOP, "closed", 0600));
+
+    (void)make_file(n.m.v, closed, "f");
+    T_ERRNO(EACCES, ask_walk(&n.ann, closed, "f", NULL));
+    node_end(&n);
+}
+
+TEST(nor_of_a_hidden_name)
+{
+    struct node n = node_begin();
+    struct kernel all = kernel_of(&n, "/", 12);
+
+    (void)make_dir(n.m.v, FS_ROOT, "jobs");
+    (void)make_file(n.m.v, FS_ROOT, "f");
+    T_OK(k_getattr(&all, TOP, &(struct fuse_attr){0})); /* a lease needs it in the cache */
+    T_ERRNO(ENOENT, ask_walk(&all, TOP, "jobs", NULL));
+    T_OK(ask_walk(&all, TOP, "f", "jobs"));
+    assert_int_equal(entry_at(&all, 1).flags, 0);
+    kernel_end(&all);
+    node_end(&n);
+}
+
+TEST(it_gets_no_contents_that_its_user_may_not_read)
+{
+    struct node n = node_begin();
+
+    elsewhere = n.m.v;
+    (void)make_file(elsewhere, n.ann_ino, "public");
+    const fs_ino secret = make_file(elsewhere, n.ann_ino, "secret");
+    write_elsewhere(secret, "secret");
+    chmod_elsewhere(secret, 0600);
+    T_OK(ask_walk(&n.ann, TOP, "public", "secret"));
+    assert_true(entry_at(&n.ann, 0).opened.fh);
+    assert_false(entry_at(&n.ann, 1).opened.fh);
+    assert_int_equal(answer_of(&n.ann).n, 2 * sizeof(struct guest_entry));
+    node_end(&n);
+}
+
+WALK(one_user_of_a_workstation_gets_no_name_or_handle_of_another)
+{
+    struct volume_attr now;
+    uint64_t handle;
+
+    T_OK(
+        volume_setattr(elsewhere, dir, &root, VOLUME_UID, &(struct volume_attr){.uid = ANN}, &now));
+    T_OK(volume_setattr(elsewhere, second, &root, VOLUME_UID, &(struct volume_attr){.uid = ANN},
+                        &now));
+    chmod_elsewhere(dir, 0700);
+    chmod_elsewhere(second, 0600);
+    age_files();
+    program.rights = (struct guest_rights){.directory = "/home",
+                                           .one_user = true,
+                                           .uid = ID_NOBODY,
+                                           .gid = ID_NOBODY,
+                                           .uids = {1, {{ANN, ANN + 1}}},
+                                           .gids = {1, {{ANN, ANN + 1}}}};
+    program.uid = program.gid = ANN;
+    fetch_second();
+    program.uid = ANN + 1;
+    assert_int_equal(k_lookup(&program, dir, listed[1]), -EACCES);
+    T_ERRNO(EACCES, k_open(&program, second, O_RDONLY, &handle));
+}
+
+static int ask_names(struct kernel *k, struct guest_walk_in in, unsigned n, const char *name)
+{
+    struct enc names CLEANUP(enc_finish) = {0};
+
+    for (unsigned i = 0; i < n; i++)
+        enc_raw(&names, name, strlen(name) + 1);
+    return ASK(k, GUEST_WALK, TOP, &in, .data = enc_view(&names));
+}
+
+TEST(a_malformed_request_is_refused)
+{
+    struct node n = node_begin();
+    const struct guest_walk_in plain = {0};
+
+    T_OK(ask_names(&n.lab, plain, GUEST_WALK_NAMES_MAX, "ann"));
+    T_ERRNO(EINVAL, ask_names(&n.lab, plain, GUEST_WALK_NAMES_MAX + 1, "ann"));
+    T_ERRNO(EINVAL, ask_names(&n.lab, plain, 1, ".."));
+    T_ERRNO(EINVAL, ask_names(&n.lab, plain, 1, "ann/f"));
+    T_ERRNO(EINVAL, ask_names(&n.lab, (struct guest_walk_in){.n_returns = 1}, 1, "ann"));
+    T_ERRNO(EINVAL, ask_names(&n.lab, (struct guest_walk_in){.contents = UINT32_MAX}, 1, "ann"));
+    node_end(&n);
+}
+
+T_MAIN()
