@@ -376,7 +376,7 @@ NODISCARD int handle_add(struct op *r, fs_ino ino, int flags, struct volume_file
                          uint64_t *number);
 /* Whether files may be opened ahead of programs: less than half of each limit is in use. */
 bool handles_are_plentiful(const struct op *r);
-/* handle_add for such a file, which is open for reading. */
+/* handle_add for such a file or directory, which is open for reading. */
 NODISCARD int handle_add_ahead(struct op *r, fs_ino ino, struct volume_file *file,
                                uint64_t *ret_number);
 /* Closes those of them that the mount seems not to know (guest_entry). */
@@ -494,6 +494,9 @@ void op_answer_made(struct op *r, const struct volume_attr *a);  /* .. takes one
 NODISCARD int op_may(struct op *r, fs_ino ino, int mask);
 /* volume_lookup_ref in the request's directory, without the hidden names. The caller checks the permission. */
 NODISCARD int op_find_name(struct op *r, const char *name, struct volume_attr *ret);
+NODISCARD int op_may_list(struct op *r, fs_ino dir);
+/* Appends the result of a READDIR. 1: more entries follow. */
+NODISCARD int op_answer_listing(struct op *r, fs_ino dir, uint64_t offset, size_t size);
 /* What the guest's kernel has found of a capability, or of a check that the capability would override. With one
  * user it can only take the capability away. */
 void op_take_verdict(struct op *r, int capability, bool has);

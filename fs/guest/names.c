@@ -331,10 +331,10 @@ int op_rename2(struct op *r)
 
 /* --- lists -------------------------------------------------------------------------------------- */
 
-static int may_list(struct op *r)
+int op_may_list(struct op *r, fs_ino dir)
 {
     struct volume_attr a;
-    int rc = volume_getattr(r->volume, r->ino, &a);
+    int rc = volume_getattr(r->volume, dir, &a);
 
     if (rc == 0 && !S_ISDIR(a.mode))
         rc = -ENOTDIR;
@@ -346,7 +346,7 @@ static int may_list(struct op *r)
 int op_opendir(struct op *r)
 {
     struct fuse_open_out out = {0};
-    int rc = may_list(r);
+    int rc = op_may_list(r, r->ino);
 
     if (rc == 0)
         rc = handle_add(r, r->ino, O_RDONLY, NULL, &out.fh);
@@ -364,8 +364,10 @@ int op_nothing(struct op *r UNUSED)
  * `group` is where the last complete group ends. */
 struct listing {
     struct op *r;
+    fs_ino dir;
     size_t begin, size, group;
     uint64_t cookie;
+    bool is_full;
 };
 
 static bool list_add(struct listing *l, const char *name, fs_ino ino, uint32_t type,
@@ -382,6 +384,7 @@ static bool list_add(struct listing *l, const char *name, fs_ino ino, uint32_t t
     if (e->n - l->begin + n > l->size) {
         if (l->group > l->begin)
             e->n = l->group;
+        l->is_full = true;
         return false;
     }
     uint8_t *p = enc_room(e, n);
@@ -397,28 +400,35 @@ static bool list_entry(void *arg, const char *name, fs_ino ino, uint32_t type, u
 {
     struct listing *l = arg;
 
-    return name_hidden(l->r->ino, name) || list_add(l, name, ino, type, cookie);
+    return name_hidden(l->dir, name) || list_add(l, name, ino, type, cookie);
+}
+
+int op_answer_listing(struct op *r, fs_ino dir, uint64_t offset, size_t size)
+{
+    struct listing l = {.r = r, .dir = dir, .begin = r->answer->n, .size = size};
+
+    if ((offset < 1 && !list_add(&l, ".", dir, S_IFDIR, 1)) ||
+        (offset < 2 && !list_add(&l, "..", dir, S_IFDIR, 2)))
+        return 1;
+    const int rc =
+        volume_readdir(r->volume, dir, offset < COOKIE_FIRST ? 0 : offset, false, list_entry, &l);
+    return rc ?: l.is_full;
 }
 
 int op_readdir(struct op *r)
 {
     const struct fuse_read_in *in = &r->in.read;
     struct handle *h CLEANUP(handle_unref) = NULL;
-    struct listing l = {.r = r, .begin = r->answer->n, .size = MIN(in->size, GUEST_IO_MAX)};
     int rc = handle_find(r, in->fh, O_RDONLY, &h);
 
     /* The handle only stands for the check at OPENDIR, and cookies are valid on every node. So a
      * listing goes on after a failover, which matters because git retries an error forever.
      * The root is found by its path, so it may be another directory by now. */
     if (rc == -EIO && r->head.nodeid != FUSE_ROOT_ID)
-        rc = may_list(r);
+        rc = op_may_list(r, r->ino);
     else if (rc == 0 && h->file)
         rc = -ENOTDIR;
-    if (rc)
-        return rc;
-    if ((in->offset < 1 && !list_add(&l, ".", r->ino, S_IFDIR, 1)) ||
-        (in->offset < 2 && !list_add(&l, "..", r->ino, S_IFDIR, 2)))
-        return 0;
-    return volume_readdir(r->volume, r->ino, in->offset < COOKIE_FIRST ? 0 : in->offset, false,
-                          list_entry, &l);
+    if (rc == 0)
+        rc = op_answer_listing(r, r->ino, in->offset, MIN(in->size, GUEST_IO_MAX));
+    return MIN(rc, 0);
 }

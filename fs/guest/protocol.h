@@ -320,6 +320,7 @@ enum guest_lease_flags {
     GUEST_NAME_LEASED = 1 << 3,
     GUEST_HAS_ACL = 1 << 4,
     GUEST_NAME_PRIVATE = 1 << 5, /* the name's lease is only for the caller's uid */
+    GUEST_LISTING_ENDS = 1 << 6, /* the next READDIR would be empty */
 };
 struct guest_lease_out {
     uint32_t flags;
@@ -330,28 +331,33 @@ struct guest_lease_out {
     struct fuse_attr attr;
 };
 
-#define GUEST_WALK_NAMES_MAX    128
-#define GUEST_WALK_CONTENTS_MAX KIB(512)
-#define GUEST_WALK_OPEN_COST    256 /* each file counts as so many bytes more */
-#define GUEST_RETURNS_MAX       512
+#define GUEST_WALK_NAMES_MAX       128
+#define GUEST_WALK_CONTENTS_MAX    KIB(512)
+#define GUEST_WALK_OPEN_COST       256 /* each file counts as so many bytes more */
+#define GUEST_WALK_DIRECTORIES_MAX 16
+#define GUEST_WALK_LISTING_SIZE    KIB(4) /* no kernel asks for less */
+#define GUEST_RETURNS_MAX          512
 struct guest_walk_in {
     uint16_t n_returns;
     uint16_t cached_calls; /* as in guest_lease_in */
-    uint32_t
-        contents; /* the node may open small files for the caller, and send so many bytes of them */
+    /* The node may open for the caller: */
+    uint32_t contents;    /* small files of so many bytes in all */
+    uint32_t directories; /* so many */
+    uint32_t padding;
 };
 /* What the mount has got with an earlier entry, and needs no more. Either may be 0. */
 struct guest_return {
     uint64_t nodeid; /* one lookup of it */
     uint64_t handle;
 };
-/* If the file is opened, all its bytes follow. The node closes that handle if for GUEST_SILENCE_MS no request has used
- * it and no GUEST_STAMPS has named the file, because the reply may have been lost. */
+/* The node closes a handle that it has opened if for GUEST_SILENCE_MS no request has used it and no GUEST_STAMPS has
+ * named the file, because the reply may have been lost. */
 struct guest_entry {
-    /* GUEST_FOUND: the node has counted a lookup. GUEST_LEASED: the name for this caller, the attributes and the
-     * contents. GUEST_HAS_ACL. */
+    /* GUEST_FOUND: the node has counted a lookup. GUEST_LEASED: the name for this caller, the attributes and what
+     * follows. GUEST_HAS_ACL, GUEST_LISTING_ENDS. */
     uint32_t flags;
-    uint32_t padding;
+    /* Of what follows if it is opened: all bytes of a file, or the result of a directory's first READDIR. */
+    uint32_t length;
     struct guest_open_out opened; /* with O_RDONLY; fh 0: it is not */
     struct fuse_attr attr;
 };

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * walk.c - GUEST_WALK. It tells a guest nothing that a LOOKUP, an OPEN and a READ of each name would not, and makes the
+ * walk.c - GUEST_WALK. It tells a guest nothing that looking up, opening and reading each name would not, and makes the
  * same checks.
  *
  * A program waits for the first name. The others are the mount's guess, and of use only under a lease. So the reply
@@ -20,8 +20,8 @@
 struct walk {
     struct op *op;
     struct lease_grant directory; /* covers the names, and the permission to search */
-    bool opens;
-    uint32_t room; /* what is left of guest_walk_in.contents */
+    bool reads, lists;            /* the program does */
+    uint32_t room, directories;   /* what is left of the limits in guest_walk_in */
 };
 
 /* Returns their number, or -EINVAL or -ENAMETOOLONG. */
@@ -83,24 +83,28 @@ static bool answer_contents(struct op *r, struct volume_file *file, const struct
            after.attr.data_version == a->data_version;
 }
 
-/* Appends the contents of a leased file. Returns zeros, and appends nothing, if it has not opened it. */
-static struct guest_open_out open_ahead(struct op *r, const struct volume_attr *a)
+/* Both set entry->opened only if they succeed, and may have appended anything otherwise. */
+static void open_file(struct op *r, const struct volume_attr *a, struct guest_entry *entry)
 {
-    const size_t before = r->answer->n;
-    struct guest_open_out out = {0};
     struct volume_file *file;
 
     if (op_may(r, a->ino, R_OK) || volume_file_open(r->volume, a->ino, O_RDONLY, &r->who, &file))
-        return out;
-    if (!answer_contents(r, file, a))
+        return;
+    if (!answer_contents(r, file, a)) {
         volume_file_close(file);
-    else if (handle_add_ahead(r, a->ino, file, &out.fh) == 0)
-        out.stamp = stamps_peek(r->guest->all->stamps, a->ino, r->guest->id);
-    if (out.fh)
+    } else if (handle_add_ahead(r, a->ino, file, &entry->opened.fh) == 0) {
+        entry->opened.stamp = stamps_peek(r->guest->all->stamps, a->ino, r->guest->id);
         r->read_ahead += (uint32_t)a->size;
-    else
-        r->answer->n = before;
-    return out;
+    }
+}
+
+/* Each change of a name also changes the directory's inode, and so waits for the lease. */
+static void open_directory(struct op *r, fs_ino dir, struct guest_entry *entry)
+{
+    const int rc = op_may_list(r, dir) ?: op_answer_listing(r, dir, 0, GUEST_WALK_LISTING_SIZE);
+
+    if (rc >= 0 && handle_add_ahead(r, dir, NULL, &entry->opened.fh) == 0 && rc == 0)
+        entry->flags |= GUEST_LISTING_ENDS;
 }
 
 /* Takes over a reference. */
@@ -118,8 +122,13 @@ static void answer_entry(struct walk *w, const char *name, const struct volume_a
     (void)enc_room(r->answer, sizeof(entry));
     if (is_leased && S_ISREG(a->mode) && fits(w, a)) {
         w->room -= (uint32_t)a->size + GUEST_WALK_OPEN_COST;
-        entry.opened = open_ahead(r, a);
+        open_file(r, a, &entry);
+    } else if (is_leased && S_ISDIR(a->mode) && w->directories > 0) {
+        w->directories--;
+        open_directory(r, a->ino, &entry);
     }
+    entry.length = entry.opened.fh ? (uint32_t)(r->answer->n - at - sizeof(entry)) : 0;
+    r->answer->n = at + sizeof(entry) + entry.length;
     memcpy(r->answer->p + at, &entry, sizeof(entry));
 }
 
@@ -128,13 +137,14 @@ static void answer_entry(struct walk *w, const char *name, const struct volume_a
 /* A program that reads files will be busy with this one for longer than the lease lasts. */
 static bool is_too_large(const struct walk *w, const struct volume_attr *a)
 {
-    return w->opens && S_ISREG(a->mode) && !fits(w, a);
+    return w->reads && S_ISREG(a->mode) && !fits(w, a);
 }
 
-/* .. and so it may be with a directory. */
+/* .. and so it may be below a directory. The mount says how many of those it expects to pass. */
 static bool ends_reply(const struct walk *w, const struct volume_attr *a)
 {
-    return is_too_large(w, a) || (w->opens && S_ISDIR(a->mode));
+    return is_too_large(w, a) ||
+           (S_ISDIR(a->mode) && (w->reads || w->lists) && w->directories <= 1);
 }
 
 /* False: the reply ends. */
@@ -171,8 +181,12 @@ static int answer_names(struct op *r, const char *const *names, unsigned n)
         rc = op_find_name(r, names[0], &first);
     if (rc)
         return rc;
-    w.room = handles_are_plentiful(r) ? r->in.walk.contents : 0;
-    w.opens = w.room > 0;
+    if (handles_are_plentiful(r)) {
+        w.room = r->in.walk.contents;
+        w.directories = r->in.walk.directories;
+    }
+    w.reads = w.room > 0;
+    w.lists = w.directories > 0;
     const uint64_t until_ns = clock_boot_ns() + WORK_NS;
     const struct patience before = patience_begin(GUEST_LEASE_NS / MS_NS);
     const bool has_directory =
@@ -195,7 +209,8 @@ int op_walk(struct op *r)
     struct dec d = dec_of(r->data);
     const struct bytes returns = dec_raw(&d, in->n_returns * sizeof(struct guest_return));
 
-    if (!dec_ok(&d) || in->n_returns > GUEST_RETURNS_MAX || in->contents > GUEST_WALK_CONTENTS_MAX)
+    if (!dec_ok(&d) || in->n_returns > GUEST_RETURNS_MAX ||
+        in->contents > GUEST_WALK_CONTENTS_MAX || in->directories > GUEST_WALK_DIRECTORIES_MAX)
         return -EINVAL;
     const int n = parse_names(&d, names);
     if (n < 0)

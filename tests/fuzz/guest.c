@@ -125,6 +125,7 @@ static void plant_old_file(struct node *n)
     put(file, "text", 0);
     volume_file_close(file);
     plant_inode_field(n->m.v, ino, INODE_CTIME, 1);
+    plant_inode_field(n->m.v, n->ann_ino, INODE_CTIME, 1);
 }
 
 void fuzz_one(struct bytes in)
@@ -180,7 +181,7 @@ void fuzz_seeds(void)
         struct guest_walk_in in;
         struct guest_return unused;
         char names[8];
-    } walk = {{.n_returns = 1, .contents = KIB(4)}, {0}, "old\0ann"};
+    } walk = {{.n_returns = 1, .contents = KIB(4), .directories = 2}, {0}, "old\0ann"};
 
     for (uint8_t which = 0; which < 4; which++) {
         struct enc e CLEANUP(enc_finish) = {0};
@@ -213,6 +214,7 @@ void fuzz_seeds(void)
         enc_reset(&e);
         enc_u8(&e, which);
         add(&e, OWN_KIND(GUEST_WALK), 0, &walk, sizeof(walk), "f");
+        add(&e, OWN_KIND(GUEST_WALK), 0, &walk, offsetof(typeof(walk), names), "ann");
         add(&e, FUSE_READ, 1, &read, sizeof(read), NULL);
         add(&e, OWN_KIND(GUEST_WALK), 0, &walk, sizeof(walk), "old");
         add(&e, FUSE_UNLINK, 0, NULL, 0, "old");

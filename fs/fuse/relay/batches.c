@@ -88,6 +88,11 @@ void batches_destroy(struct batches *all)
     g_free(all);
 }
 
+void batches_drop(struct batches *all, const struct batch *b)
+{
+    retire(all, g_queue_find(&all->list, b));
+}
+
 void batches_expire(struct relay_cache *c)
 {
     for (GList *l = c->batches->list.head, *next; l; l = next) {

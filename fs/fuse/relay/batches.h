@@ -8,7 +8,7 @@
 enum handle_state {
     HANDLE_NONE, /* there is none, or the kernel's RELEASE goes to the node */
     HANDLE_UNUSED,
-    HANDLE_OPEN, /* the kernel has it, and the node has got no request through it */
+    HANDLE_OPEN, /* the kernel has it, and has only read through it */
     HANDLE_RELEASED,
 };
 
@@ -17,7 +17,7 @@ struct batch_entry {
     uint64_t parent;
     const char *name; /* in batch.request */
     struct guest_entry is;
-    struct bytes contents; /* in batch.reply, if the node has opened the file */
+    struct bytes contents; /* in batch.reply, as after guest_entry */
     bool was_looked_up;
     enum handle_state handle;
     const struct batch *batch;
@@ -26,7 +26,8 @@ struct batch_entry {
 /* One reply. */
 struct batch {
     struct lease lease;
-    struct guest_user caller; /* whose permissions the node has checked */
+    struct guest_user caller;            /* whose permissions the node has checked */
+    bool opens_files, opens_directories; /* the request has allowed that */
     struct buf *request, *reply;
     unsigned n;
     struct batch_entry entries[]; /* those that were found */
@@ -34,6 +35,7 @@ struct batch {
 
 /* Takes b over. The pointers to older entries may become invalid. */
 void batches_add(struct batches *all, struct batch *b);
+void batches_drop(struct batches *all, const struct batch *b);
 /* Drops those whose lease is over. */
 void batches_expire(struct relay_cache *c);
 /* NULL: no such entry is under a lease. */

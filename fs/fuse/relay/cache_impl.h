@@ -18,10 +18,10 @@ struct lease {
 
 /* walk.c's. A credit is negative after concurrent messages have spent it. */
 struct walk {
-    int64_t name_credit, contents_credit;
-    size_t contents_max;     /* what the link carries in time */
-    unsigned reader_lookups; /* for so many more entries, files are opened ahead */
-    uint64_t refused_at;     /* relay_nodes.arrivals of a node that lacks GUEST_WALK */
+    int64_t name_credit, contents_credit, listing_credit;
+    size_t contents_max;                  /* what the link carries in time */
+    unsigned file_habit, directory_habit; /* of opening them */
+    uint64_t refused_at;                  /* relay_nodes.arrivals of a node that lacks GUEST_WALK */
 };
 
 struct relay_cache {

@@ -108,18 +108,35 @@ bool listings_expire(struct listings *all, uint64_t now_ns)
 
 /* --- READDIR --- */
 
+/* Returns the name, which has no NUL; NULL at the end. */
+static const char *take_dirent(struct dec *d, struct fuse_dirent *ret)
+{
+    const uint8_t *head = dec_take(d, FUSE_NAME_OFFSET);
+
+    if (!head)
+        return NULL;
+    memcpy(ret, head, FUSE_NAME_OFFSET);
+    return (const char *)dec_take(d, FUSE_DIRENT_ALIGN((size_t)ret->namelen));
+}
+
+uint64_t dirents_end(struct bytes dirents)
+{
+    struct dec d = dec_of(dirents);
+    struct fuse_dirent last = {0};
+
+    while (take_dirent(&d, &last))
+        continue;
+    return last.off;
+}
+
 static void append(struct listing *l, struct bytes dirents)
 {
     struct dec d = dec_of(dirents);
+    struct fuse_dirent entry;
 
-    for (const uint8_t *head; (head = dec_take(&d, FUSE_NAME_OFFSET));) {
-        const size_t length = get_le32(head + offsetof(struct fuse_dirent, namelen));
-        const char *text = (const char *)dec_take(&d, FUSE_DIRENT_ALIGN(length));
-        if (!text)
-            return;
+    for (const char *text; (text = take_dirent(&d, &entry));) {
         const struct listed_name listed = {
-            .name = g_string_chunk_insert_len(l->text, text, (gssize)length),
-            .ino = get_le64(head + offsetof(struct fuse_dirent, ino))};
+            .name = g_string_chunk_insert_len(l->text, text, entry.namelen), .ino = entry.ino};
         if (strcmp(listed.name, ".") != 0 && strcmp(listed.name, "..") != 0)
             g_array_append_val(l->names, listed);
     }

@@ -17,6 +17,9 @@
 #define LISTINGS_NAMES_MAX 131072
 #define LISTINGS_IDLE_NS   UINT64_C(60000000000)
 
+/* The offset that follows the result of a READDIR; 0 if that is empty. */
+uint64_t dirents_end(struct bytes dirents);
+
 struct listings;
 
 struct listings *listings_create(void);

@@ -3,7 +3,7 @@
  * walk.c - fetches ahead of a program that goes through a directory, and answers its requests about those entries.
  *
  * The first LOOKUP of a listed name becomes a GUEST_WALK, so it costs no further message. That also brings the entries
- * that should follow, and for a program that reads them, a handle and the contents of each small file.
+ * that should follow. If the program opens those, a handle and the contents come with each small file and directory.
  *
  * A guess is wasted if it is wrong, or if the program does not get to it within the lease. So guesses are paid from a
  * *credit*, which only use refills.
@@ -20,9 +20,13 @@
 /* Contents take time on a slow link. Reading them pays them back, and any reading earns this part of its bytes. */
 #define WASTE_SHARE  8
 #define CONTENTS_MIN KIB(16)
-/* A program reads the files if it has opened one of the last so many. */
-#define READER_LOOKUPS 8
-#define SMALL_CONTENTS KIB(32) /* with the entries, such a reply is small as in relay_ask */
+/* A listing costs LISTING_PRICE, and its use earns 1 more. */
+#define LISTING_PRICE 2
+/* A habit rises by 2 with each entry that is opened, and falls by 1 with each that is looked up. So it stays above the
+ * minimum while programs open more than half of them. */
+#define HABIT_MIN      3
+#define HABIT_MAX      8
+#define SMALL_CONTENTS KIB(40) /* with the entries, such a reply is small as in relay_ask */
 
 void walk_init(struct walk *w)
 {
@@ -46,6 +50,16 @@ static void earn_contents(struct walk *w, size_t used, bool was_fetched)
         MIN(w->contents_credit + (int64_t)earned, 2 * (int64_t)GUEST_WALK_CONTENTS_MAX);
 }
 
+static void charge(struct walk *w, const struct batch_entry *e, bool is_guess)
+{
+    if (is_guess)
+        w->name_credit -= NAME_PRICE;
+    if (e->is.opened.fh && S_ISDIR(e->is.attr.mode))
+        w->listing_credit = MAX(w->listing_credit - LISTING_PRICE, -LISTING_PRICE);
+    else if (e->is.opened.fh)
+        w->contents_credit -= (int64_t)(e->contents.n + GUEST_WALK_OPEN_COST);
+}
+
 /* Half of each credit stays for the next message, in case this one is wasted. */
 static unsigned affordable_names(const struct walk *w)
 {
@@ -56,9 +70,21 @@ static uint32_t affordable_contents(const struct relay_cache *c)
 {
     const struct walk *w = &c->walk;
 
-    if (w->reader_lookups == 0 || w->contents_credit < (int64_t)CONTENTS_MIN)
+    if (w->file_habit < HABIT_MIN || w->contents_credit < (int64_t)CONTENTS_MIN)
         return 0;
     return (uint32_t)MIN(MIN((size_t)w->contents_credit / 2, w->contents_max), c->readahead);
+}
+
+/* The first is for a program that waits. */
+static uint32_t affordable_directories(const struct relay_cache *c)
+{
+    const struct walk *w = &c->walk;
+    const int64_t in_time = (int64_t)(w->contents_max / GUEST_WALK_LISTING_SIZE);
+
+    if (w->directory_habit < HABIT_MIN)
+        return 0;
+    return (uint32_t)CLAMP(1 + w->listing_credit / LISTING_PRICE / 2, 1,
+                           MIN(in_time, GUEST_WALK_DIRECTORIES_MAX));
 }
 
 /* The program is to have half of the lease. */
@@ -75,11 +101,9 @@ static void pace(struct walk *w, size_t contents, uint64_t took_ns)
 /* --- GUEST_WALK --- */
 
 /* Returns where its names begin. */
-static size_t encode_request(struct cache_call *k, struct enc *ret)
+static size_t encode_request(struct cache_call *k, struct guest_walk_in in, struct enc *ret)
 {
     struct relay_cache *c = k->cache;
-    struct guest_walk_in in = {.cached_calls = cache_take_cached_calls(k),
-                               .contents = affordable_contents(c)};
     const char *names[GUEST_WALK_NAMES_MAX] = {(const char *)k->arguments};
     const unsigned n =
         1 + listings_guess(c->listings, k->head.nodeid, affordable_names(&c->walk), names + 1);
@@ -98,7 +122,6 @@ static size_t encode_request(struct cache_call *k, struct enc *ret)
 /* Takes over the call's reply, and charges for it. The batch is empty if that is malformed. */
 static struct batch *decode_reply(struct cache_call *k, struct bytes names, struct lease lease)
 {
-    struct walk *w = &k->cache->walk;
     struct dec d = dec_of(cache_result(k));
     const size_t most = MIN(d.n / sizeof(struct guest_entry), GUEST_WALK_NAMES_MAX);
     struct batch *b = g_malloc(sizeof(*b) + most * sizeof(*b->entries));
@@ -112,16 +135,13 @@ static struct batch *decode_reply(struct cache_call *k, struct bytes names, stru
                                 .name = (const char *)b->request->data + at};
         memcpy(&e.is, dec_take(&d, sizeof(e.is)), sizeof(e.is));
         e.ino = e.is.attr.ino;
-        if (e.is.opened.fh) {
-            e.handle = HANDLE_UNUSED;
-            e.contents = dec_raw(&d, e.is.attr.size);
-            w->contents_credit -= (int64_t)(e.contents.n + GUEST_WALK_OPEN_COST);
-        }
+        e.handle = e.is.opened.fh ? HANDLE_UNUSED : HANDLE_NONE;
+        e.contents = dec_raw(&d, e.is.length);
         if (!dec_ok(&d) || (at == 0 && !(e.is.flags & GUEST_FOUND)))
             break;
         if (e.is.flags & GUEST_FOUND)
             b->entries[b->n++] = e;
-        w->name_credit -= at > 0 ? NAME_PRICE : 0;
+        charge(&k->cache->walk, &e, at > 0);
         at += strlen(e.name) + 1;
     }
     return b;
@@ -130,7 +150,11 @@ static struct batch *decode_reply(struct cache_call *k, struct bytes names, stru
 static void reply_with_entry(struct cache_call *k, struct batch_entry *e)
 {
     const struct fuse_entry_out out = {.nodeid = e->ino, .attr = e->is.attr};
+    struct walk *w = &k->cache->walk;
+    unsigned *habit = S_ISDIR(out.attr.mode) ? &w->directory_habit : &w->file_habit;
 
+    if (!e->was_looked_up && *habit > 0 && (S_ISDIR(out.attr.mode) || S_ISREG(out.attr.mode)))
+        --*habit;
     batches_count_lookup(k->cache->batches, e);
     memcpy(cache_reply(k, 0, sizeof(out)), &out, sizeof(out));
 }
@@ -141,8 +165,11 @@ static int fetch(struct cache_call *k)
     struct enc request CLEANUP(enc_finish) = {0};
     const uint64_t sent_ns = clock_boot_ns(), arrivals = c->nodes->arrivals;
     const struct lease lease = {c->epoch, sent_ns + GUEST_LEASE_NS};
-    const bool small = affordable_contents(c) <= SMALL_CONTENTS;
-    const size_t names_at = encode_request(k, &request);
+    const struct guest_walk_in in = {.cached_calls = cache_take_cached_calls(k),
+                                     .contents = affordable_contents(c),
+                                     .directories = affordable_directories(c)};
+    const bool small = in.contents + in.directories * GUEST_WALK_LISTING_SIZE <= SMALL_CONTENTS;
+    const size_t names_at = encode_request(k, in, &request);
     const int r = cache_pass_as(k, GUEST_WALK, k->head.nodeid, enc_view(&request), small);
     const int error = relay_error_of(k->answer);
 
@@ -154,6 +181,8 @@ static int fetch(struct cache_call *k)
         return r;
     pace(&c->walk, k->answer.n, clock_boot_ns() - sent_ns);
     struct batch *b = decode_reply(k, bytes_of(request.p + names_at, request.n - names_at), lease);
+    b->opens_files = in.contents > 0;
+    b->opens_directories = in.directories > 0;
     batches_add(c->batches, b);
     if (b->n == 0)
         return directories_lookup(k);
@@ -190,6 +219,14 @@ static bool is_for_caller(const struct cache_call *k, const struct batch_entry *
     return e->batch->caller.uid == k->head.uid && e->batch->caller.gid == k->head.gid;
 }
 
+/* Whether the program has begun to open such entries since they were fetched. Each would take several messages. */
+static bool is_worth_fetching_again(const struct relay_cache *c, const struct batch_entry *e)
+{
+    if (S_ISDIR(e->is.attr.mode))
+        return !e->batch->opens_directories && affordable_directories(c) > 0;
+    return S_ISREG(e->is.attr.mode) && !e->batch->opens_files && affordable_contents(c) > 0;
+}
+
 int walk_lookup(struct cache_call *k)
 {
     struct relay_cache *c = k->cache;
@@ -199,8 +236,8 @@ int walk_lookup(struct cache_call *k)
                          listings_note_lookup(c->listings, k->head.nodeid, name, clock_boot_ns());
     struct batch_entry *e = batches_find_name(c, k->head.nodeid, name);
 
-    if (is_next && w->reader_lookups > 0)
-        w->reader_lookups--;
+    if (e && is_next && is_worth_fetching_again(c, e))
+        batches_drop(c->batches, TAKE(e)->batch);
     if (e && is_for_caller(k, e)) {
         earn_names(w, e->was_looked_up ? 0 : 3 * NAME_PRICE);
         reply_with_entry(k, e);
@@ -212,49 +249,83 @@ int walk_lookup(struct cache_call *k)
     return fetch(k);
 }
 
-static bool answer_open(struct cache_call *k, struct batch_entry *e)
+static bool reply_with_handle(struct cache_call *k, struct batch_entry *e)
 {
-    const uint32_t flags = get_le32(k->arguments + offsetof(struct fuse_open_in, flags));
-
-    if (flags != O_RDONLY)
-        return false;
-    const bool has_handle = e->handle == HANDLE_UNUSED && is_for_caller(k, e);
-    k->cache->walk.reader_lookups = READER_LOOKUPS;
-    earn_contents(&k->cache->walk, GUEST_WALK_OPEN_COST, has_handle);
-    if (!has_handle)
+    if (e->handle != HANDLE_UNUSED || !is_for_caller(k, e))
         return false;
     e->handle = HANDLE_OPEN;
     memcpy(cache_reply(k, 0, sizeof(e->is.opened)), &e->is.opened, sizeof(e->is.opened));
     return true;
 }
 
-static bool answer_read(struct cache_call *k, const struct batch_entry *e, bool has_contents)
+static bool answer_open(struct cache_call *k, struct batch_entry *e)
+{
+    struct walk *w = &k->cache->walk;
+
+    if (!S_ISREG(e->is.attr.mode) ||
+        get_le32(k->arguments + offsetof(struct fuse_open_in, flags)) != O_RDONLY)
+        return false;
+    const bool has_handle = reply_with_handle(k, e);
+    w->file_habit = MIN(w->file_habit + 2, HABIT_MAX);
+    earn_contents(w, GUEST_WALK_OPEN_COST, has_handle);
+    return has_handle;
+}
+
+static bool answer_opendir(struct cache_call *k, struct batch_entry *e)
+{
+    struct walk *w = &k->cache->walk;
+
+    w->directory_habit = MIN(w->directory_habit + 2, HABIT_MAX);
+    if (!S_ISDIR(e->is.attr.mode) || !reply_with_handle(k, e))
+        return false;
+    w->listing_credit =
+        MIN(w->listing_credit + LISTING_PRICE + 1, 2 * LISTING_PRICE * GUEST_WALK_DIRECTORIES_MAX);
+    return true;
+}
+
+/* The request's arguments begin with a handle. */
+static bool names_our_handle(const struct cache_call *k, const struct batch_entry *e)
+{
+    return e->handle == HANDLE_OPEN && get_le64(k->arguments) == e->is.opened.fh;
+}
+
+static bool answer_release(struct cache_call *k, struct batch_entry *e)
+{
+    if (!names_our_handle(k, e))
+        return false;
+    e->handle = HANDLE_RELEASED;
+    (void)cache_reply(k, 0, 0);
+    return true;
+}
+
+static bool answer_read(struct cache_call *k, const struct batch_entry *e, bool only_reads)
 {
     struct fuse_read_in in;
 
     memcpy(&in, k->arguments, sizeof(in));
     const uint64_t from = MIN(in.offset, e->is.attr.size);
     const size_t n = MIN(in.size, e->is.attr.size - from);
-    has_contents = has_contents && !(in.flags & GUEST_O_DIRECT);
+    const bool has_contents = only_reads && names_our_handle(k, e) &&
+                              !(in.flags & GUEST_O_DIRECT) && e->contents.n == e->is.attr.size;
     earn_contents(&k->cache->walk, n, has_contents);
     if (has_contents)
         memcpy(cache_reply(k, 0, n), e->contents.p + from, n);
     return has_contents;
 }
 
-/* Any other request may leave something on the node that has to end with the RELEASE, such as a lock. */
-static bool answer_for_handle(struct cache_call *k, struct batch_entry *e, bool only_reads)
+/* Only the first READDIR and an empty second one. */
+static bool answer_readdir(struct cache_call *k, const struct batch_entry *e)
 {
-    const bool is_ours = e->handle == HANDLE_OPEN && get_le64(k->arguments) == e->is.opened.fh;
+    struct fuse_read_in in;
 
-    if (k->head.opcode == FUSE_READ && answer_read(k, e, is_ours && only_reads))
-        return true;
-    if (!is_ours)
+    memcpy(&in, k->arguments, sizeof(in));
+    if (!names_our_handle(k, e))
         return false;
-    e->handle = k->head.opcode == FUSE_RELEASE ? HANDLE_RELEASED : HANDLE_NONE;
-    if (e->handle == HANDLE_RELEASED)
+    if (in.offset == 0 && in.size >= e->contents.n)
+        memcpy(cache_reply(k, 0, e->contents.n), e->contents.p, e->contents.n);
+    else if ((e->is.flags & GUEST_LISTING_ENDS) && in.offset == dirents_end(e->contents))
         (void)cache_reply(k, 0, 0);
-    return e->handle == HANDLE_RELEASED;
+    return k->reply;
 }
 
 bool walk_answer(struct cache_call *k, bool only_reads)
@@ -272,14 +343,25 @@ bool walk_answer(struct cache_call *k, bool only_reads)
         return !(e->is.flags & GUEST_HAS_ACL) && cache_deny_acl(k);
     case FUSE_OPEN:
         return answer_open(k, e);
+    case FUSE_OPENDIR:
+        return answer_opendir(k, e);
+    case FUSE_READ:
+        return answer_read(k, e, only_reads);
+    case FUSE_RELEASE:
+    case FUSE_RELEASEDIR:
+        return answer_release(k, e);
     default:
-        return guest_names_handle(k->head.opcode) && answer_for_handle(k, e, only_reads);
+        /* It may leave something on the node that has to end with the RELEASE, such as a lock. */
+        if (guest_names_handle(k->head.opcode) && names_our_handle(k, e))
+            e->handle = HANDLE_NONE;
+        return false;
     }
 }
 
 int walk_readdir(struct cache_call *k)
 {
-    const int r = cache_pass(k);
+    const struct batch_entry *e = batches_find(k->cache, k->head.nodeid);
+    const int r = e && answer_readdir(k, e) ? 0 : cache_pass(k);
 
     listings_add(k->cache->listings, k->head.nodeid,
                  get_le64(k->arguments + offsetof(struct fuse_read_in, offset)), cache_result(k),

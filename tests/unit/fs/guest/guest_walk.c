@@ -2,11 +2,12 @@
 /* A guest fetches ahead of a program that goes through a directory: in few messages, and nothing stale or forbidden. */
 #include <stdio.h>
 #include "cluster/base/rng.h"
+#include "fs/fuse/relay/listings.h"
 #include "fs/guest/impl.h"
 #include "tests/unit/fs/guest/failover_t.h"
 #include "tests/unit/fs/guest/lease_clock.h"
 
-#define FILES      300
+#define FILES      200
 #define ANN        1000
 #define ACCESS_ACL "system.posix_acl_access"
 
@@ -122,6 +123,7 @@ static uint64_t messages_of_walk(void (*visit)(const char *name))
 static void fetch_second(void)
 {
     read_file(listed[0]);
+    read_file(listed[2]);
     pass_time(LEASE_HOLD_NS);
     list();
     read_file(listed[0]);
@@ -151,10 +153,7 @@ WALK(a_stat_of_each_listed_file_takes_few_messages)
 
 WALK(so_does_reading_each)
 {
-    assert_in_range(messages_of_walk(read_file), 1, FILES / 4);
-    pass_time(LEASE_HOLD_NS);
-    list();
-    assert_in_range(messages_of_walk(read_file), 1, FILES / 30);
+    assert_in_range(messages_of_walk(read_file), 1, FILES / 10);
 }
 
 static int by_name(const void *one, const void *two)
@@ -307,6 +306,102 @@ WALK(a_walk_reads_what_other_mounts_have_left_whenever_they_write)
     assert_int_equal(handles_on_node(), 0);
 }
 
+/* --- directories --- */
+
+#define SUBDIRS 40
+
+static uint64_t handle_of_listing;
+
+/* One READDIR, as large as the kernel's. Returns the number of its bytes. */
+static size_t read_listing(fs_ino ino, uint64_t *offset)
+{
+    const struct fuse_read_in in = {.fh = handle_of_listing, .offset = *offset, .size = KIB(4)};
+
+    T_OK(ASK(&program, FUSE_READDIR, ino, &in, NULL));
+    *offset = dirents_end(answer_of(&program)) ?: *offset;
+    return answer_of(&program).n;
+}
+
+/* Each name here takes 32 bytes. */
+static size_t count_names(fs_ino ino)
+{
+    uint64_t offset = 0;
+    size_t bytes = 0;
+
+    T_OK(k_open(&program, ino, O_DIRECTORY, &handle_of_listing));
+    for (size_t n; (n = read_listing(ino, &offset)) > 0;)
+        bytes += n;
+    T_OK(ASK(&program, FUSE_RELEASEDIR, ino, &(struct fuse_release_in){.fh = handle_of_listing},
+             NULL));
+    return bytes / 32 - 2;
+}
+
+static void list_subdirectory(const char *name)
+{
+    assert_int_equal(count_names(stat_of(name).ino), 1);
+}
+
+/* From now on `dir` holds directories with one file each. */
+static void make_subdirectories(void)
+{
+    dir = make_dir(elsewhere, observer.bob_ino, "tree");
+    for (unsigned i = 0; i < SUBDIRS; i++) {
+        g_autofree char *name = g_strdup_printf("d%u", i);
+        (void)make_file(elsewhere, make_dir(elsewhere, dir, name), "f");
+    }
+    age_files();
+    list();
+}
+
+WALK(listing_each_subdirectory_takes_less_than_one_message)
+{
+    make_subdirectories();
+    assert_in_range(messages_of_walk(list_subdirectory), 1, SUBDIRS * 2 / 3);
+    return_unused();
+    assert_int_equal(handles_on_node(), 0);
+}
+
+WALK(a_program_that_lists_none_gets_no_listing)
+{
+    make_subdirectories();
+    for (unsigned i = 0; i < SUBDIRS; i++)
+        (void)stat_of(listed[i]);
+    assert_int_equal(handles_on_node(), 0);
+}
+
+/* Afterwards the mount has that directory's handle and listing. */
+static fs_ino fetch_listing(const char *name)
+{
+    for (unsigned i = 0; i < 3; i++)
+        if (strcmp(listed[i], name) != 0)
+            list_subdirectory(listed[i]);
+    pass_time(LEASE_HOLD_NS);
+    const fs_ino ino = stat_of(name).ino;
+    assert_true(inode_is_open(servers[1].guests->mounts->pdata[0], ino));
+    return ino;
+}
+
+WALK(another_mounts_new_file_is_listed_at_once)
+{
+    make_subdirectories();
+    const fs_ino ino = fetch_listing(listed[1]);
+    (void)make_file(elsewhere, ino, "new");
+    assert_int_equal(count_names(ino), 2);
+}
+
+WALK(a_long_listing_goes_on_at_the_node)
+{
+    const fs_ino large = dir;
+
+    make_subdirectories();
+    T_OK(volume_rename(elsewhere, observer.home, "d", dir, "large", 0, &root));
+    pass_time(LEASE_BAR_NS);
+    age_files();
+    list();
+    assert_int_equal(fetch_listing("large"), large);
+    assert_int_equal(count_names(large), FILES);
+}
+
 /* --- handles that were opened ahead --- */
 
 WALK(such_a_handle_outlasts_the_files_name)
@@ -434,7 +529,7 @@ WALK(a_node_that_lacks_the_request_gets_it_only_once)
 
 static int ask_walk(struct kernel *k, uint64_t nodeid, const char *name, const char *guess)
 {
-    const struct guest_walk_in in = {.contents = GUEST_WALK_CONTENTS_MAX};
+    const struct guest_walk_in in = {.contents = GUEST_WALK_CONTENTS_MAX, .directories = 2};
 
     age_files();
     return ASK(k, GUEST_WALK, nodeid, &in, name, guess);
@@ -500,6 +595,18 @@ TEST(it_gets_no_contents_that_its_user_may_not_read)
     node_end(&n);
 }
 
+TEST(nor_a_listing)
+{
+    struct node n = node_begin();
+
+    elsewhere = n.m.v;
+    chmod_elsewhere(make_dir(elsewhere, n.ann_ino, "secret"), 0711);
+    T_OK(ask_walk(&n.ann, TOP, "secret", NULL));
+    assert_true(entry_at(&n.ann, 0).flags & GUEST_LEASED);
+    assert_int_equal(answer_of(&n.ann).n, sizeof(struct guest_entry));
+    node_end(&n);
+}
+
 WALK(one_user_of_a_workstation_gets_no_name_or_handle_of_another)
 {
     struct volume_attr now;
@@ -545,6 +652,7 @@ TEST(a_malformed_request_is_refused)
     T_ERRNO(EINVAL, ask_names(&n.lab, plain, 1, "ann/f"));
     T_ERRNO(EINVAL, ask_names(&n.lab, (struct guest_walk_in){.n_returns = 1}, 1, "ann"));
     T_ERRNO(EINVAL, ask_names(&n.lab, (struct guest_walk_in){.contents = UINT32_MAX}, 1, "ann"));
+    T_ERRNO(EINVAL, ask_names(&n.lab, (struct guest_walk_in){.directories = 17}, 1, "ann"));
     node_end(&n);
 }
 
