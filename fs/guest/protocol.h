@@ -341,9 +341,9 @@ struct guest_walk_in {
     uint16_t n_returns;
     uint16_t cached_calls; /* as in guest_lease_in */
     /* The node may open for the caller: */
-    uint32_t contents;    /* small files of so many bytes in all */
+    uint32_t first_file;  /* the first name, if it is a small file of at most so many bytes */
+    uint32_t contents;    /* further ones, of so many bytes in all */
     uint32_t directories; /* so many */
-    uint32_t padding;
 };
 /* What the mount has got with an earlier entry, and needs no more. Either may be 0. */
 struct guest_return {

@@ -173,7 +173,13 @@ static bool answer_guess(struct walk *w, const char *name)
 
 static int answer_names(struct op *r, const char *const *names, unsigned n)
 {
-    struct walk w = {.op = r};
+    const struct guest_walk_in may =
+        handles_are_plentiful(r) ? r->in.walk : (struct guest_walk_in){0};
+    struct walk w = {.op = r,
+                     .reads = may.first_file > 0,
+                     .lists = may.directories > 0,
+                     .room = may.first_file,
+                     .directories = may.directories};
     struct volume_attr first;
     int rc = op_may(r, r->ino, X_OK);
 
@@ -181,12 +187,6 @@ static int answer_names(struct op *r, const char *const *names, unsigned n)
         rc = op_find_name(r, names[0], &first);
     if (rc)
         return rc;
-    if (handles_are_plentiful(r)) {
-        w.room = r->in.walk.contents;
-        w.directories = r->in.walk.directories;
-    }
-    w.reads = w.room > 0;
-    w.lists = w.directories > 0;
     const uint64_t until_ns = clock_boot_ns() + WORK_NS;
     const struct patience before = patience_begin(GUEST_LEASE_NS / MS_NS);
     const bool has_directory =
@@ -196,6 +196,7 @@ static int answer_names(struct op *r, const char *const *names, unsigned n)
     const bool is_leased = has_directory && lease_entry(&w, names[0], &first);
     bool goes_on = has_directory && !ends_reply(&w, &first);
     answer_entry(&w, names[0], &first, is_leased);
+    w.room = may.contents;
     for (unsigned i = 1; goes_on && i < n && clock_boot_ns() < until_ns; i++)
         goes_on = answer_guess(&w, names[i]);
     patience_end(before);

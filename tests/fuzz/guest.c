@@ -181,7 +181,9 @@ void fuzz_seeds(void)
         struct guest_walk_in in;
         struct guest_return unused;
         char names[8];
-    } walk = {{.n_returns = 1, .contents = KIB(4), .directories = 2}, {0}, "old\0ann"};
+    } walk = {{.n_returns = 1, .first_file = KIB(4), .contents = KIB(4), .directories = 2},
+              {0},
+              "old\0ann"};
 
     for (uint8_t which = 0; which < 4; which++) {
         struct enc e CLEANUP(enc_finish) = {0};

@@ -9,7 +9,7 @@
 
 #include "fs/schema/schema.h"
 
-#define BATCHES_MAX (RELAY_WALKS_BYTES / GUEST_WALK_CONTENTS_MAX)
+#define BATCHES_MAX (RELAY_WALKS_BYTES / (GUEST_WALK_CONTENTS_MAX + FS_INODE_STRIPE))
 
 struct uncounted_lookups {
     uint64_t ino, count;
@@ -175,9 +175,4 @@ unsigned batches_take_returns(struct batches *all, struct enc *ret)
     enc_raw(ret, all->returns->data, n * sizeof(struct guest_return));
     g_array_remove_range(all->returns, 0, n);
     return n;
-}
-
-void batches_keep_returns(struct batches *all, struct bytes returns)
-{
-    g_array_append_vals(all->returns, returns.p, (guint)(returns.n / sizeof(struct guest_return)));
 }

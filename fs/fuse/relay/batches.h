@@ -44,6 +44,5 @@ struct batch_entry *batches_find_name(const struct relay_cache *c, uint64_t pare
                                       const char *name);
 /* For each LOOKUP that the entry answers. */
 void batches_count_lookup(struct batches *all, struct batch_entry *e);
-/* Appends the guest_returns for one message, and returns their number. If that is not sent, they can be put back. */
+/* Appends the guest_returns for one message, and returns their number. */
 unsigned batches_take_returns(struct batches *all, struct enc *ret);
-void batches_keep_returns(struct batches *all, struct bytes returns);

@@ -55,6 +55,8 @@ uint64_t relay_cache_forget(struct relay_cache *c, uint64_t ino, uint64_t lookup
 
 void relay_cache_return_unused(struct relay_cache *c)
 {
+    if (!relay_nodes_current(c->nodes)) /* the handles may be on their way to the next node */
+        return;
     pthread_mutex_lock(&c->lock);
     walk_return_unused(c);
     pthread_mutex_unlock(&c->lock);

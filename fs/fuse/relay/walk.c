@@ -31,7 +31,7 @@
 void walk_init(struct walk *w)
 {
     *w = (struct walk){.name_credit = NAME_CREDIT_MAX / 8,
-                       .contents_credit = GUEST_WALK_CONTENTS_MAX / 4,
+                       .contents_credit = GUEST_WALK_CONTENTS_MAX / 2,
                        .contents_max = 2 * CONTENTS_MIN};
 }
 
@@ -70,9 +70,15 @@ static uint32_t affordable_contents(const struct relay_cache *c)
 {
     const struct walk *w = &c->walk;
 
-    if (w->file_habit < HABIT_MIN || w->contents_credit < (int64_t)CONTENTS_MIN)
+    if (w->file_habit < HABIT_MIN || w->contents_credit < 2)
         return 0;
     return (uint32_t)MIN(MIN((size_t)w->contents_credit / 2, w->contents_max), c->readahead);
+}
+
+/* The file that a program waits for is rarely fetched in vain, so it may overdraw the credit. */
+static uint32_t affordable_first_file(const struct relay_cache *c)
+{
+    return affordable_contents(c) ? (uint32_t)MIN(c->walk.contents_max, c->readahead) : 0;
 }
 
 /* The first is for a program that waits. */
@@ -87,18 +93,27 @@ static uint32_t affordable_directories(const struct relay_cache *c)
                            MIN(in_time, GUEST_WALK_DIRECTORIES_MAX));
 }
 
-/* The program is to have half of the lease. */
-static void pace(struct walk *w, size_t contents, uint64_t took_ns)
+/* The program is to have half of the lease. If a short reply is late, that says nothing about the link. */
+static void pace(struct walk *w, size_t bytes, uint64_t took_ns)
 {
-    const uint64_t in_time = contents * (GUEST_LEASE_NS / 2) / MAX(took_ns, 1);
+    const uint64_t in_time = bytes * (GUEST_LEASE_NS / 2) / MAX(took_ns, 1);
 
-    if (took_ns > GUEST_LEASE_NS / 2)
-        w->contents_max = MAX(w->contents_max / 2, CONTENTS_MIN);
-    else
+    if (took_ns <= GUEST_LEASE_NS / 2)
         w->contents_max = CLAMP(in_time, w->contents_max, GUEST_WALK_CONTENTS_MAX);
+    else if (bytes > w->contents_max / 2)
+        w->contents_max = MAX(w->contents_max / 2, CONTENTS_MIN);
 }
 
 /* --- GUEST_WALK --- */
+
+/* All that precedes the names. Returns the number of guest_returns. */
+static unsigned encode_returns(struct relay_cache *c, struct guest_walk_in in, struct enc *ret)
+{
+    (void)enc_room(ret, sizeof(in));
+    in.n_returns = (uint16_t)batches_take_returns(c->batches, ret);
+    memcpy(ret->p, &in, sizeof(in));
+    return in.n_returns;
+}
 
 /* Returns where its names begin. */
 static size_t encode_request(struct cache_call *k, struct guest_walk_in in, struct enc *ret)
@@ -109,9 +124,7 @@ static size_t encode_request(struct cache_call *k, struct guest_walk_in in, stru
         1 + listings_guess(c->listings, k->head.nodeid, affordable_names(&c->walk), names + 1);
 
     batches_expire(c);
-    (void)enc_room(ret, sizeof(in));
-    in.n_returns = (uint16_t)batches_take_returns(c->batches, ret);
-    memcpy(ret->p, &in, sizeof(in));
+    (void)encode_returns(c, in, ret);
     const size_t names_at = ret->n;
     for (unsigned i = 0; i < n; i++)
         if (i == 0 || !batches_find_name(c, k->head.nodeid, names[i]))
@@ -166,9 +179,11 @@ static int fetch(struct cache_call *k)
     const uint64_t sent_ns = clock_boot_ns(), arrivals = c->nodes->arrivals;
     const struct lease lease = {c->epoch, sent_ns + GUEST_LEASE_NS};
     const struct guest_walk_in in = {.cached_calls = cache_take_cached_calls(k),
+                                     .first_file = affordable_first_file(c),
                                      .contents = affordable_contents(c),
                                      .directories = affordable_directories(c)};
-    const bool small = in.contents + in.directories * GUEST_WALK_LISTING_SIZE <= SMALL_CONTENTS;
+    const bool small =
+        in.first_file + in.contents + in.directories * GUEST_WALK_LISTING_SIZE <= SMALL_CONTENTS;
     const size_t names_at = encode_request(k, in, &request);
     const int r = cache_pass_as(k, GUEST_WALK, k->head.nodeid, enc_view(&request), small);
     const int error = relay_error_of(k->answer);
@@ -192,23 +207,14 @@ static int fetch(struct cache_call *k)
 
 void walk_return_unused(struct relay_cache *c)
 {
-    bool is_told = true;
-
     batches_expire(c);
-    while (is_told) {
+    for (bool is_told = true; is_told;) {
         struct enc request CLEANUP(enc_finish) = {0};
-        struct guest_walk_in in = {0};
-        (void)enc_room(&request, sizeof(in));
-        in.n_returns = (uint16_t)batches_take_returns(c->batches, &request);
-        if (in.n_returns == 0)
+        if (encode_returns(c, (struct guest_walk_in){0}, &request) == 0)
             return;
-        memcpy(request.p, &in, sizeof(in));
         pthread_mutex_unlock(&c->lock);
         is_told = relay_nodes_tell(c->nodes, 0, GUEST_WALK, enc_view(&request));
         pthread_mutex_lock(&c->lock);
-        if (!is_told) /* the mount may be moving to another node, with the handles */
-            batches_keep_returns(c->batches,
-                                 bytes_of(request.p + sizeof(in), request.n - sizeof(in)));
     }
 }
 

@@ -213,12 +213,12 @@ WALK(a_program_that_is_too_slow_for_the_leases_fetches_little_in_vain)
         T_OK(k_release(&program, ino, in.fh));
         pass_time(LEASE_HOLD_NS);
     }
-    assert_in_range(received - before, FILES * KIB(16), FILES * KIB(16) * 6 / 5);
+    assert_in_range(received - before, FILES * KIB(16), FILES * KIB(16) * 5 / 4);
 }
 
-WALK(and_sends_fewer_messages_than_requests)
+WALK(and_takes_one_message_for_each_file)
 {
-    assert_in_range(messages_of_walk(read_slowly), FILES, FILES * 4);
+    assert_in_range(messages_of_walk(read_slowly), FILES, FILES + 10);
 }
 
 /* --- changes show at once --- */
@@ -529,7 +529,7 @@ WALK(a_node_that_lacks_the_request_gets_it_only_once)
 
 static int ask_walk(struct kernel *k, uint64_t nodeid, const char *name, const char *guess)
 {
-    const struct guest_walk_in in = {.contents = GUEST_WALK_CONTENTS_MAX, .directories = 2};
+    const struct guest_walk_in in = {.first_file = KIB(4), .contents = KIB(4), .directories = 2};
 
     age_files();
     return ASK(k, GUEST_WALK, nodeid, &in, name, guess);
