@@ -34,19 +34,43 @@ static void lose(struct busy_poll *b, uint64_t lost_ns, uint64_t now_ns)
     b->credit_ns = 0;
 }
 
-bool busy_poll_wait(struct busy_poll *b, struct pollfd *fds, nfds_t n, uint64_t window_ns)
+static bool spin(struct busy_poll *b, busy_poll_fn *attempt, void *arg, uint64_t window_ns,
+                 bool yields)
 {
     uint64_t began_ns = clock_mono_ns(), now_ns = began_ns;
     bool ready;
 
-    while (!(ready = poll(fds, n, 0) > 0) && now_ns - began_ns < window_ns) {
-        (void)sched_yield();
+    while (!(ready = attempt(arg)) && now_ns - began_ns < window_ns) {
+        if (yields)
+            (void)sched_yield();
         now_ns = clock_mono_ns();
     }
     if (now_ns - began_ns >= window_ns)
         lose(b, now_ns - began_ns, now_ns);
-    else if (now_ns > began_ns) /* what was there at once would have needed no wake-up */
+    else if (now_ns > began_ns || !yields) /* what was there at once would have needed no wake-up */
         earn(b);
     give_back(b);
     return ready;
+}
+
+struct descriptors {
+    struct pollfd *fds;
+    nfds_t n;
+};
+
+static bool have_events(void *descriptors)
+{
+    const struct descriptors *d = descriptors;
+
+    return poll(d->fds, d->n, 0) > 0;
+}
+
+bool busy_poll_wait(struct busy_poll *b, struct pollfd *fds, nfds_t n, uint64_t window_ns)
+{
+    return spin(b, have_events, &(struct descriptors){fds, n}, window_ns, true);
+}
+
+bool busy_poll_retry(struct busy_poll *b, busy_poll_fn *attempt, void *arg, uint64_t window_ns)
+{
+    return spin(b, attempt, arg, window_ns, false);
 }

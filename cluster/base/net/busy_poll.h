@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * busy_poll.h - briefly polls a descriptor without sleeping, as long as that saves time.
+ * busy_poll.h - briefly polls for an event without sleeping, as long as that saves time.
  *
  * Waking an idle processor takes 10 to 50 us, which is longer than most requests take. A thread that
- * expects an event soon avoids this latency by spinning. Meanwhile it yields to every runnable
- * thread.
+ * expects an event soon avoids this latency by spinning. While it polls a descriptor, it yields to
+ * every runnable thread.
  *
  * Spinning loses if events come late, or if the processors are busy: a thread that has yielded waits
  * for its turn, whereas a sleeping one is scheduled at once. So gains and losses are tracked. An
@@ -29,8 +29,12 @@ struct busy_poll {
     uint64_t rests_until_ns;
 };
 
-/* False: polling is paused, or another thread polls. Otherwise busy_poll_wait must follow. */
+/* False: polling is paused, or another thread polls. Otherwise one of the calls below must follow. */
 NODISCARD bool busy_poll_take(struct busy_poll *b);
 /* Polls for at most about window_ns, and releases `b`. Returns whether fds have events, which are in
  * their `revents` as after poll(2). */
 bool busy_poll_wait(struct busy_poll *b, struct pollfd *fds, nfds_t n, uint64_t window_ns);
+/* The same for an attempt that has just failed, and will succeed without the help of another thread. So this does not
+ * yield. Returns whether it has succeeded. */
+typedef bool busy_poll_fn(void *arg);
+bool busy_poll_retry(struct busy_poll *b, busy_poll_fn *attempt, void *arg, uint64_t window_ns);

@@ -3,7 +3,7 @@
  * files.h - the file system under the stores, for transfers and page files: the real one, or the
  * simulator's (tests/lib/files_mem.h).
  *
- * Any thread. Every call but a FILE_READ_CACHED may wait for the disk. All return 0 or a code of
+ * Any thread. Every call but a FILE_READ_CACHED may sleep for the disk. All return 0 or a code of
  * err.h; -ERR_NOT_FOUND if a file or directory that must exist does not.
  */
 #pragma once
@@ -13,7 +13,7 @@
 struct store_file; /* an open one: for appending, or for reading by several threads */
 
 enum file_read {
-    FILE_READ_CACHED, /* -ERR_BUSY instead of waiting for the disk */
+    FILE_READ_CACHED, /* -ERR_BUSY instead of waiting for more than a moment (quick_read.h) */
     FILE_READ_ANY,
     FILE_READ_DISK, /* past the page cache, where that has nothing to write */
 };

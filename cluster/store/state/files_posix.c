@@ -10,13 +10,13 @@
 #include <sys/ioctl.h>
 #include <sys/sendfile.h>
 #include <sys/stat.h>
-#include <sys/uio.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 #include "cluster/base/durable.h"
 #include "cluster/base/fd.h"
 #include "cluster/store/pages/pages.h"
 #include "cluster/store/state/dir.h"
+#include "cluster/store/state/quick_read.h"
 #include "cluster/store/state/read_watch.h"
 
 #define PREFETCH_BYTES MIB(4)
@@ -131,8 +131,9 @@ static int posix_open(struct store_files *fs UNUSED, const char *path, struct st
 /* tmpfs lacks RWF_NOWAIT, but never waits. */
 static int read_cached(int fd, void *p, size_t n, uint64_t offset)
 {
+    static _Thread_local struct quick_reader reader;
     struct statfs fs;
-    const ssize_t got = preadv2(fd, &(struct iovec){p, n}, 1, (off_t)offset, RWF_NOWAIT);
+    const ssize_t got = quick_read(&reader, fd, p, n, offset);
     if (got < 0 && errno == EOPNOTSUPP && fstatfs(fd, &fs) == 0 && fs.f_type == TMPFS_MAGIC)
         return read_fully(fd, p, n, offset);
     return got == (ssize_t)n ? 0 : -ERR_BUSY;
