@@ -11,6 +11,7 @@
 /* So many ticks of full links give a rate: few, to begin a chain soon, and more to judge it. */
 #define DIRECT_TICKS  3
 #define CHAINED_TICKS TICKS(300)
+#define CLEAR_BYTES   KIB(128) /* on each link: too many packets for chance, so one tick will do */
 #define RATE_HOLDS_MS 60000
 #define PAUSE_MS      1000
 #define DOUBLINGS_MAX 6U
@@ -21,7 +22,7 @@
 #define BUSY_PERCENT   75
 #define FAULTY_PERCENT 30
 
-/* What a link has delivered in the ticks in which it was full. */
+/* What a link has delivered in the ticks in which it was the limit. */
 struct meter {
     uint64_t bytes, ticks;
 };
@@ -164,9 +165,12 @@ static void measure_direct(struct group *g)
     struct chain *c = g->chain;
     const struct congestion *a = &c->followers[0].peer->congestion;
     const struct congestion *b = &c->followers[1].peer->congestion;
-    if (!a->is_full || !b->is_full)
+    if (!a->is_busy || !b->is_busy) {
         c->meter = (struct meter){0};
-    else if (meter_add(&c->meter, (a->delivered + b->delivered) / 2, DIRECT_TICKS, &c->direct_rate))
+        return;
+    }
+    const uint64_t ticks = MIN(a->delivered, b->delivered) >= CLEAR_BYTES ? 1 : DIRECT_TICKS;
+    if (meter_add(&c->meter, (a->delivered + b->delivered) / 2, ticks, &c->direct_rate))
         c->direct_rate_until = zones_allow(g) ? g->node->now + TICKS(RATE_HOLDS_MS) : 0;
 }
 

@@ -11,7 +11,8 @@
  *   the middle one's rate is not judged, for the leader has no better follower.
  * - They are in one zone, or in three.
  * - One or two sessions write in bulk. More of them keep all leaders' links busy anyway.
- * - Both of the leader's links have lately been full at once, at about 14 Mbit/s or more.
+ * - Both of the leader's links have lately been busy at once, at about 14 Mbit/s or more. Until that is seen,
+ *   each byte costs the writer twice, so on fast links a single tick suffices.
  *
  * The chain ends in order if a follower falls behind, or if the middle one takes less than it did without
  * the chain. It is aborted, which may repeat entries, if a follower fails or the middle one takes far less.

@@ -5,6 +5,7 @@
 
 #define CONGESTED_MS 500 /* after the last sign of it; load comes in bursts */
 #define REDIAL_MS    1000
+#define NEAR_US      (TICK_MS * 1000 / 4) /* a round trip that cannot explain a tick's wait */
 
 static void measure(struct node *n, struct congestion *c, const struct conn *link)
 {
@@ -18,8 +19,10 @@ static void measure(struct node *n, struct congestion *c, const struct conn *lin
     c->is_full = MIN(before.unsent, c->backlog.unsent) >= CONGESTION_BYTES;
     if (is_quiet || c->delivered > 0)
         c->moved_at = n->now;
-    if (before.unacked >= c->delivered + CONGESTION_BYTES) /* they have waited for a whole tick */
+    const bool has_waited = before.unacked >= c->delivered + CONGESTION_BYTES; /* a whole tick */
+    if (has_waited)
         c->congested_until = n->now + TICKS(CONGESTED_MS);
+    c->is_busy = c->is_full || (has_waited && c->backlog.round_trip_us < NEAR_US);
 }
 
 static bool wants_control(const struct node *n, const struct peer *p)

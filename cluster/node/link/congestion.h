@@ -20,6 +20,7 @@
 /* Of one peer's present link. */
 struct congestion {
     bool is_full;       /* bytes waited to be sent at both ends of the last tick */
+    bool is_busy;       /* that, or they waited in a queue below TCP, which fills sooner */
     uint64_t delivered; /* bytes that were acknowledged in that tick */
 
     uint64_t link, control;                      /* tokens; 0: none */
