@@ -13,7 +13,7 @@
 #   FORMAT      text                   of the table; also: mdoc
 #
 # The kernel's caches are dropped before each workload. What the daemons cache themselves stays, so ceph-fuse answers a part
-# of the random reads from its own memory. For "warm servers", the mount is new instead, and the servers keep all caches.
+# of the random reads from its own memory, except on a "new mount". For "warm servers", only the mount is new.
 # Then memory for three copies of the file is touched, because a virtual machine pays extra for pages that were long free.
 delay=${RTT_US:-200}
 makes_links=yes
@@ -26,6 +26,7 @@ need_fuse
 command -v fio >/dev/null || skip "install fio"
 
 cpu_ms() { awk -v hz="$(getconf CLK_TCK)" '$1 == "cpu" { printf "%.0f\n", ($2 + $3 + $4 + $7 + $8) * 1000 / hz }' /proc/stat; }
+drop_caches() { sync && echo 3 >/proc/sys/vm/drop_caches && fio --version >/dev/null; }
 written_kib() { sed -n 's/^pgpgout //p' /proc/vmstat; }
 
 # Adds lines of system, row and value to `results`. ROWS is a jq object; in it, . is fio's result.
@@ -34,7 +35,8 @@ measure() { # ROWS FIO_OPTION...
     shift
     case $rows in
     *'warm servers'*) system_remount ;;
-    *) sync && echo 3 >/proc/sys/vm/drop_caches && fio --version >/dev/null ;;
+    *'new mount'*) system_remount && drop_caches ;;
+    *) drop_caches ;;
     esac || fail "cannot drop the caches"
     dd if=/dev/zero of=/dev/null bs=$((3 * ${FILE_MB:-512}))M count=1 iflag=fullblock status=none || fail "cannot warm the memory"
     cpu=$(cpu_ms) written=$(written_kib)
@@ -55,6 +57,7 @@ measure_system() {
     measure '{"Sequential read, MiB/s": (.bw / 1024)}' --rw=read --bs=1m
     measure_pages '{"Random reads per second": .iops}' --rw=randread
     measure_pages '{"Random reads, 16 readers": .iops}' --rw=randread --numjobs=16
+    measure_pages '{"Random reads, new mount": .iops}' --rw=randread
     [ "${SECS:-5}" = 0 ] || { system_remount && cat "$at/file" >/dev/null; } || fail "$system: cannot read the file"
     measure_pages '{"Random reads, warm servers": .iops}' --rw=randread
     measure_pages '{"Random writes per second": .iops, "Their disk bytes per byte": .disk}' --rw=randwrite --end_fsync=1
