@@ -195,7 +195,8 @@ static void look_at_rates(struct node *n)
     if (s->rate_test.deadline == 0 && take_check(n, SLOW_LINK, &s->rate_pause))
         begin_rate_test(n, s->rate.slow_symptom, s->rate.slow_rate, CHECK_TEST);
     /* A lossy link is often full. Padding would only hold up the nodes that now lead, for no new insight. */
-    if (s->rate_test.deadline != 0 || n->now < s->rate_pause.next_at || verdict_holds(n, LOSSY_LINK))
+    if (s->rate_test.deadline != 0 || n->now < s->rate_pause.next_at ||
+        verdict_holds(n, LOSSY_LINK))
         return;
     for (unsigned i = 1; i <= SYMPTOMS; i++) { /* in turn, so that none hides another */
         const enum symptom symptom = (s->rate.symptom + i) % SYMPTOMS;

@@ -201,6 +201,9 @@ static int fetch(struct cache_call *k)
     batches_add(c->batches, b);
     if (b->n == 0)
         return directories_lookup(k);
+    if (!(b->entries[0].is.flags &
+          GUEST_LEASED)) /* the node may be pausing, and ignore all guesses */
+        c->walk.name_credit /= 2;
     reply_with_entry(k, &b->entries[0]);
     return 0;
 }
