@@ -84,8 +84,7 @@ static unsigned count_led(const struct group *besides, raft_id id)
     unsigned count = 0;
     for (guint i = 0; i < n->groups->len; i++) {
         const struct group *g = n->groups->pdata[i];
-        const bool is_changing = g->leader == RAFT_NONE || group_hands_over(g);
-        count += g != besides && g->gid != 0 && (is_changing ? g->succession.to : g->leader) == id;
+        count += g != besides && g->gid != 0 && g->heir == id;
     }
     return count;
 }
@@ -154,7 +153,7 @@ int fitness_hand_over(struct group *g, raft_id to, const char *why)
     const int err = raft_transfer(g->raft, to);
     group_touch(g);
     if (err == 0)
-        g->succession.to = to;
+        g->heir = to;
     if (err == 0 && is_new)
         node_log(g->node, LOG_INFO, "hand-over gid=%u to=%u why=\"%s\"", g->gid, to, why);
     return err;
@@ -185,6 +184,14 @@ static bool has_caught_up(struct group *g, const struct candidate *c)
         s->goal = group_last_index(g);
     }
     return c->match >= s->goal || g->node->now >= s->hold_until;
+}
+
+static void note_heir(struct group *g)
+{
+    struct raft_status s;
+    raft_get_status(g->raft, &s);
+    if (s.leader != RAFT_NONE)
+        g->heir = s.transfer_to != RAFT_NONE ? s.transfer_to : s.leader;
 }
 
 static void give_way(struct group *g)
@@ -219,6 +226,8 @@ void fitness_tick(struct node *n)
         if (peer_has_bad_link(p))
             n->shares_bad_link |= !p->link->is_remote && !p->link->via;
     }
-    if (!n->starting)
-        table_each(n, give_way);
+    if (n->starting)
+        return;
+    table_each(n, note_heir);
+    table_each(n, give_way);
 }

@@ -86,7 +86,6 @@ struct succession {
     uint64_t again_at;   /* tick */
     uint64_t hold_until; /* tick up to which it waits for the successor to reach `goal`; 0: it does not */
     raft_index goal;
-    raft_id to; /* of the last hand-over */
 };
 
 struct group {
@@ -114,6 +113,7 @@ struct group {
     uint64_t clock_base;  /* node_clock when it was made */
     bool leader_seen;     /* since the start */
     uint64_t campaign_at; /* tick; 0: not due yet */
+    raft_id heir; /* leads, or is being handed the leadership; during an election, the last such */
     struct succession succession;
     bool leader_reads_faster; /* than this node's slow disk (slow/slow_disk.h) */
 
