@@ -136,9 +136,8 @@ void progress_need_snapshot(struct progress *p);
 /* In SNAPSHOT, and the log can serve the member from match + 1 after all. */
 void progress_resume(struct progress *p);
 void progress_snapshot_sent(struct progress *p, raft_index index, bool ok);
-/* May the host send a snapshot in place of a long log? What is written during one must follow from the log, or the
- * member of a busy group would get one after the other. So only if it does not gain on the log: if a round takes it
- * longer than the snapshot did. */
+/* May the host send a snapshot in place of a long log? The first one, always. But the member of a busy group would then
+ * get one after the other. So it must go on with the log, unless a round takes it longer than the snapshot did. */
 bool progress_snapshot_will_do(const struct progress *p);
 /* last: of the leader's log. */
 void progress_tick(struct progress *p, raft_index last, unsigned election_ticks);

@@ -3,6 +3,7 @@
 #include "cluster/node/link/conn.h"
 #include "cluster/node/link/outbox.h"
 #include "cluster/node/link/peer.h"
+#include "cluster/node/member/fitness.h"
 #include "cluster/node/replica/snapshot.h"
 #include "cluster/node/replica/table.h"
 #include "cluster/store/wal/archive.h"
@@ -195,8 +196,10 @@ static void read_begin(struct fetch *f)
     struct log_span span;
     raft_get_status(g->raft, &s);
     f->state = FETCH_FAILED;
+    /* The log needs no room beside the member's state. */
+    const bool has_room = !(fitness_rank(g, f->asked.to) & UNFIT_FULL);
     if (!find_span(g, f->asked.after, f->asked.term_max, &span) ||
-        (f->asked.snapshot_will_do && snapshot_is_shorter(g, &s, f->asked.after)))
+        (f->asked.snapshot_will_do && has_room && snapshot_is_shorter(g, &s, f->asked.after)))
         return;
     int err = archive_read_begin(wal_archive(n->wal), g->gid, &span, &f->read);
     if (err < 0) {
