@@ -379,7 +379,8 @@ static void log_writes_behind_long_reads_condemn_no_disk(struct sim *s, const st
     DEFECT(a_thin_disk, .disk_rate = KIB(1024));
     set_all(s, &a_thin_disk);
     start_client(s, 0, 4);
-    expect_no_term_for(s, 2 * NOTICE);
+    pass(s, 2 * NOTICE);
+    expect(s, trial_of(s)->hand_overs == 0, "no hand-over");
 }
 
 static unsigned count_named(const struct sim *s)
@@ -402,6 +403,20 @@ static void verdicts_that_follow_the_load_are_withdrawn(struct sim *s, const str
     expect(s, trial_of(s)->hand_overs > 0, "a verdict at first");
     expect(s, count_named(s) == 0, "no node is named");
     expect_no_term_for(s, 3 * NOTICE);
+}
+
+/* As a program would that writes to the same disk, and always runs beside the leader. */
+static void a_load_that_slows_any_leaders_log_moves_the_leadership_rarely(struct sim *s,
+                                                                          const struct script *c)
+{
+    unsigned loaded = victim(s, c);
+    for (const uint64_t end = s->now + 2 * VERDICT; s->now < end; pass(s, SEC(1))) {
+        set_sound(s, loaded);
+        loaded = host_leader(s) ? host_leader(s) : loaded;
+        set_defect(s, loaded, &slow_syncs);
+    }
+    printf(" hand-overs %u;", trial_of(s)->hand_overs);
+    expect(s, trial_of(s)->hand_overs <= 12, "few hand-overs");
 }
 
 /* --- nobody is better ------------------------------------------------------------------------- */
@@ -572,6 +587,7 @@ static const struct script scripts[] = {
     {PLAY(a_limit_on_reads_condemns_no_disk)},
     {PLAY(log_writes_behind_long_reads_condemn_no_disk)},
     {PLAY(verdicts_that_follow_the_load_are_withdrawn)},
+    {PLAY(a_load_that_slows_any_leaders_log_moves_the_leadership_rarely)},
     {PLAY(a_group_of_sound_voters_fails_over_in_one_timeout)},
     {PLAY(a_slow_node_leads_rather_than_a_drained_one)},
     {PLAY(without_load_a_verdict_lasts_a_minute_and_doubles_with_each_relapse)},

@@ -10,7 +10,7 @@
  *   sync_us          the mean time of a small log write
  *   log_jitter_us    the mean difference between the times of two consecutive log writes
  *   wants_read_time  its reads are slow, and it asks for read_us
- *   read_us          the time of a read from its disk; 0: not measured
+ *   read_us          the time of a read from its disk, under its load or in a probe; 0: not measured
  *   link_is_full     its connection to the receiver is the only one that is so slow (meter.h)
  *   link_loss        of that connection, in thousandths
  *   verdicts         its slow parts (base/proto/slow_part.h)

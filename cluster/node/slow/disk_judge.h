@@ -8,15 +8,17 @@
  *
  *   - Only nodes count that log at least half as much.
  *   - Log writes are bad if they take 50 ms, and SLOW_FACTOR times as long as most of those nodes would take for
- *     their size. They are good while the disk serves many reads or a state transfer.
+ *     their size. They are good during a state transfer, and while the disk serves many reads that are short, or
+ *     not SLOW_FACTOR times as long as those of the others.
  *   - Reads are bad if they take 15 ms, and SLOW_FACTOR times as long as on most of those nodes. Their disks may be
  *     idle, and a limit on the rate lets a few reads pass at once. So they are asked for a *probe*, which keeps
  *     a disk reading for a whole period. A node probes in one period of twenty at most.
  *   - Some loads are harder than a probe. So after a verdict on its reads, a node probes too, as soon as its disk is
- *     idle. If that probe is like those of the others, the disk was only busy.
+ *     idle. If that probe is like those of the others, and the node that has got the load is nearly as slow now,
+ *     the disk was only busy.
  *
- * A disk with a verdict is sound if a later probe is like theirs, or if it logs at half its former rate or more, and
- * like the others, for as many periods as the verdict took.
+ * A disk that was slow in that probe is sound when a later one is like theirs. A slow log is when it is written at half
+ * its former rate or more, and like the others, for as many periods as the verdict took.
  */
 #pragma once
 
@@ -61,11 +63,11 @@ struct read_judge {
     uint64_t read_us;     /* likewise */
 
     struct strikes strikes;
-    uint64_t probe_us;    /* of the last probe, during the pause after it */
-    unsigned pause;       /* periods */
-    uint64_t others_us;   /* when it was last found slow */
-    bool awaits_idleness; /* the disk has not been probed without load since then */
-    bool was_idle;        /* in the period before */
+    uint64_t probe_us;           /* of the last probe, during the pause after it */
+    unsigned pause;              /* periods */
+    uint64_t slow_us, others_us; /* when it was last found slow */
+    enum { NOT_PROBED, PROBED_SLOW, PROBED_FAST } at_rest; /* since the verdict began */
+    bool was_idle;                                         /* in the period before */
 };
 
 /* After each period in which the log was not idle. */
