@@ -4,7 +4,7 @@ import os
 import struct
 
 THEN = 1_700_000_000
-PRIVATE, COMPLETE = "600 0:0 0", "644 5:6 {}"
+PRIVATE, COMPLETE = "600 0:0 0", "600 5:6 {}"
 
 
 def mode_as_acl(mode):
@@ -22,13 +22,23 @@ def start(path, size=4):
 def set_all(fd):
     os.utime(fd, (THEN, THEN))
     os.fchown(fd, 5, 6)
-    os.fchmod(fd, 0o644)
     return fd
 
 
 def state(file):
     s = os.stat(file)
     return f"{s.st_mode & 0o7777:o} {s.st_uid}:{s.st_gid} {s.st_size}"
+
+
+def start_buffered(name):
+    """Returns plain/d/name with buffered attributes, as b shows. A mount may decline to buffer them for a while."""
+    for _ in range(5000):
+        fd = set_all(start(f"plain/d/{name}"))
+        if state(f"b/d/{name}") == PRIVATE:
+            return fd
+        os.close(fd)
+        os.unlink(f"plain/d/{name}")
+    raise AssertionError("no change is buffered")
 
 
 def expect_complete(path, size=4):
