@@ -77,13 +77,14 @@ static bool prefers_group_of(struct volume *v, unsigned shard)
     return n > 0 && drain_excess(v, &core->groups[group], n) < SLACK_BYTES;
 }
 
-unsigned affinity_shard(struct volume *v, fs_ino dir, unsigned hashed, uint64_t seed)
+static bool wants_move(struct volume *v, unsigned home, unsigned hashed)
 {
-    const unsigned home = ino_shard(dir);
-    if (shards_are_together(v, hashed, home) || v->core->unfilled >= UNFILLED_MAX ||
-        !prefers_group_of(v, home))
-        return hashed;
-    v->core->unfilled++;
+    return !shards_are_together(v, hashed, home) && prefers_group_of(v, home);
+}
+
+/* A shard of home's group; `hashed` if none is found. */
+static unsigned draw_shard(struct volume *v, unsigned home, unsigned hashed, uint64_t seed)
+{
     struct rng rng;
     rng_seed(&rng, seed);
     for (unsigned i = 0; i < DRAWS_MAX; i++) {
@@ -94,13 +95,21 @@ unsigned affinity_shard(struct volume *v, fs_ino dir, unsigned hashed, uint64_t 
     return hashed;
 }
 
+unsigned affinity_shard(struct volume *v, fs_ino dir, unsigned hashed, uint64_t seed)
+{
+    if (v->core->unfilled >= UNFILLED_MAX || !wants_move(v, ino_shard(dir), hashed))
+        return hashed;
+    v->core->unfilled++;
+    return draw_shard(v, ino_shard(dir), hashed, seed);
+}
+
 unsigned affinity_dir_shard(struct volume *v, fs_ino dir, unsigned hashed, uint64_t seed)
 {
     uint32_t ids[SMALL_CLUSTER + 1];
     if (client_nodes(v->client, ids, ARRAY_LEN(ids)) > SMALL_CLUSTER ||
-        v->core->dirs_since_fill++ >= EMPTY_DIRS_MAX)
+        v->core->dirs_since_fill++ >= EMPTY_DIRS_MAX || !wants_move(v, ino_shard(dir), hashed))
         return hashed;
-    return affinity_shard(v, dir, hashed, seed);
+    return draw_shard(v, ino_shard(dir), hashed, seed);
 }
 
 bool affinity_is_home(struct volume *v, struct content c)
