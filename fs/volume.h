@@ -76,8 +76,8 @@ struct volume_caller {
      * its new files. Borrowed. */
     const struct id_ranges *possible_groups;
     bool may_be_mapped; /* an ID-mapped mount may give it the file permissions of other IDs */
-    /* It has buffered data of the file whose attributes it changes. If that file is new and private, the change may
-     * then be buffered too, and is stored or lost with the data. */
+    /* It has buffered data of the file whose attributes it changes. If that file is new and private, owners and
+     * times may then be buffered too, and are stored or lost with the data. See data_store_pending_attrs. */
     bool is_writer;
     /* Its privileges. Only the functions of fs/acl/capability.h read these. */
     bool capable; /* all of them: raftfs itself, or root where there is no process to ask */

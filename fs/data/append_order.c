@@ -11,6 +11,8 @@
  * If contact ends while appends are unstored, nothing keeps them ahead any more. Later ones join them until a flush gets
  * through. The order is at risk already, and a logger would otherwise stop its service for the whole outage.
  *
+ * Buffered attributes (pending_attrs.c) stay ahead of other mounts' changes by the same promise.
+ *
  * The flushers work on one file at a time, and another mount waits for one lease only. So recalled files have threads of
  * their own, which exist only while there is work.
  */
@@ -38,6 +40,12 @@ static uint16_t shard_of(const struct vnode *vn)
 static bool has_appends(const struct vnode *vn)
 {
     return vn->dirty.tail || vn->flushing.tail;
+}
+
+/* With vnode.lock held. */
+static bool must_stay_ahead(const struct vnode *vn)
+{
+    return has_appends(vn) || inode_has_pending_attrs(vn->v, vn->ino);
 }
 
 /* --- the promise ------------------------------------------------------------------------------ */
@@ -164,7 +172,7 @@ static void store_appends(struct volume *v, fs_ino ino, uint64_t until_ns)
     if (!vn || clock_mono_ns() >= until_ns || vnode_claim_until(vn, until_ns))
         return;
     pthread_mutex_lock(&vn->lock);
-    const bool is_due = has_appends(vn);
+    const bool is_due = must_stay_ahead(vn);
     pthread_mutex_unlock(&vn->lock);
     if (is_due)
         (void)!vnode_flush(vn, FLUSH_MODIFY);
@@ -217,7 +225,8 @@ static void end_promise(struct vnode *vn, bool is_named)
         o->awaited_until_ns = clock_deadline(RECALL_MS);
     }
     /* Each change of a third mount recalls the inode again, until the first recall is finished. */
-    const bool is_due = !o->is_promised && has_appends(vn) && clock_mono_ns() < o->awaited_until_ns;
+    const bool is_due =
+        !o->is_promised && must_stay_ahead(vn) && clock_mono_ns() < o->awaited_until_ns;
     if (is_due && is_named) /* or the other mount would lose each of its tries */
         o->yields_until_ns = clock_deadline(RECALL_MS);
     pthread_mutex_unlock(&vn->lock);

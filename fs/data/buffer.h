@@ -23,15 +23,16 @@ struct write_waiter {
 };
 
 struct settable {
-    uint32_t mode, uid, gid;
+    uint32_t uid, gid;
     uint64_t atime, mtime;
 };
 
-/* Changes of a new file's attributes that are stored with its data (pending_attrs.c). */
+/* Changes of a new file's owners and times that are stored with its data (pending_attrs.c). */
 struct pending_attrs {
     bool any;
     bool sets_mtime;        /* and no write has followed */
     struct settable base;   /* as stored when the changes were made */
+    uint64_t base_ctime;
     struct settable wanted;
 };
 

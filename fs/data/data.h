@@ -21,7 +21,7 @@
 #define DIRTY_NS  UINT64_C(1000000000)
 #define OUTAGE_NS UINT64_C(3000000000) /* longer than it takes to replace a leader */
 
-/* Why appends may be buffered (append_order.c). With vnode.lock; times are those of clock_mono_ns. */
+/* Why appends and attributes may be buffered (append_order.c). With vnode.lock; times are those of clock_mono_ns. */
 struct append_order {
     bool is_promised;               /* the inode is recalled before another mount changes it */
     bool is_joinable;               /* one was buffered under that promise, and none stored since */
@@ -39,6 +39,7 @@ struct vnode {
     struct volume *v;
     fs_ino ino;
     bool unnamed; /* made without a name, so it may get its first link; set before others see it */
+    _Atomic bool is_made_here; /* by the call that first opened it; not saved */
     /* It is `unnamed`, and no link was sent, so no other mount can have taken its locks. Not saved, because
      * 0.7.0 would not clear it. */
     _Atomic bool never_linked;
@@ -347,8 +348,12 @@ NODISCARD int inode_setattr(struct volume *v, fs_ino ino, struct setattr s,
 NODISCARD int inode_drop_privilege(struct vnode *vn, bool mode);
 
 /* --- pending_attrs.c --- */
-/* Whether its mode, owners or times may differ from those in its row, because a change of them is buffered. */
-bool inode_has_pending_attrs(struct volume *v, fs_ino ino);
+/* Whether a change of its owners or times is buffered. */
+bool inode_has_pending_attrs(const struct volume *v, fs_ino ino);
+/* If a volume has callers with `is_writer`, this must precede each change that other mounts can observe, except a setattr
+ * of the file that has the buffered ones. changed: the file or directory that is about to change. The thread has no flush
+ * slot. 0 or -EINTR; a loss is reported to the file's handles. */
+NODISCARD int data_store_pending_attrs(struct volume *v, fs_ino changed);
 
 /* --- flush.c --- */
 enum flush_reason {

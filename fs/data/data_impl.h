@@ -44,6 +44,9 @@ struct data_state {
     GHashTable *recalled; /* volume.lock: files that other mounts wait for (append_order.c) */
     struct task_pool *recall_pool; /* by inode: stores their appends */
 
+    _Atomic fs_ino pending_ino;     /* the file whose buffers have attributes; or 0 */
+    _Atomic uint64_t joins_from_ns; /* none joins a buffer earlier (pending_attrs.c) */
+
     unsigned rollbacks;   /* atomic: vnodes whose old contents are saved */
     uint64_t rollback_ns; /* atomic: for so long at the most */
 };
@@ -130,15 +133,18 @@ void inode_take_setattr(struct inode *n, const struct setattr *s, uint64_t time)
 /* --- pending_attrs.c --- */
 /* For the holder of the flush slot: adds s to the dirty buffer. False: it must be stored now. */
 bool vnode_buffer_setattr(struct vnode *vn, const struct setattr *s);
-bool vnode_has_pending_attrs(struct vnode *vn);
+/* Whether another mount may have buffered a chown of the file that is stored as n. */
+bool vnode_may_have_chown_elsewhere(const struct vnode *vn, const struct inode *n);
 /* With vnode.lock held. *n is `stored` with the size and times of the buffered writes. */
 void vnode_overlay_pending_attrs(const struct vnode *vn, const struct inode *stored,
                                  struct inode *n);
-/* What is left of p for a file that is stored as n. The result points to *values. A transaction that applies it
- * must compare n's head and times. */
+/* What is left of p for a file that is stored as n, followed by `later`, which may be NULL. The result points to
+ * *values. A transaction that applies it must compare n's head and times. */
 struct setattr pending_attrs_resolve(const struct pending_attrs *p, const struct inode *n,
-                                     struct volume_attr *values);
-void txn_same_times(struct txn *t, const struct inode *n); /* compares n's atime and mtime */
+                                     const struct setattr *later, struct volume_attr *values);
+/* Whether a change by another mount has overtaken p, so that its buffer must be given up. */
+bool pending_attrs_conflict(const struct pending_attrs *p, const struct inode *n);
+void txn_same_times(struct txn *t, const struct inode *n); /* compares n's atime, mtime and ctime */
 
 /* --- data.c --- */
 /* Reads [off, off + n) from the cluster. 0; 1: some blocks were absent and read as zeros; or an errno.
@@ -208,8 +214,8 @@ void block_recount(struct vnode *vn, struct inode *n, uint64_t version_before);
 NODISCARD int append_claimed(struct vnode *vn, const struct buffer *b);
 
 /* --- append_order.c --- */
-/* With vnode.lock held. True: an append may be buffered now. No later change of another mount overtakes it, unless that
- * overtakes earlier ones, too. */
+/* With vnode.lock held. True: an append or a change of attributes may be buffered now. No later change of another
+ * mount overtakes it, unless that overtakes earlier ones, too. */
 bool append_order_admit(struct vnode *vn);
 /* Tries to make that true, which may take a request and the flush slot. False: it has not succeeded. */
 bool append_order_seek(struct vnode *vn);

@@ -151,8 +151,6 @@ static int flush_claimed(struct vnode *vn, enum contents contents)
     if (take_dirty(vn, &drops)) {
         if (pin)
             pin->wrote = true;
-        if (vn->flushing.attrs.any) /* these come first, so the change needs a transaction of its own */
-            vn->along = NULL;
         /* A flush that was begun ends, however long it takes: a block that was left on its way
          * could land on top of a later one. */
         volume_thread_session(session);

@@ -184,6 +184,8 @@ static int state_after(const struct txn *t, uint64_t end, uint64_t reach, struct
 static int finish_flush(struct vnode *vn, struct inode *n, const struct buffer *b, uint64_t below,
                         enum guard guard, struct block_count *y)
 {
+    if (pending_attrs_conflict(&b->attrs, n))
+        return -EIO;
     struct txn t CLEANUP(txn_finish) = {0};
     struct bytes key = KEY(key_inode(n->ino));
     uint64_t end = buffer_end(b), reach = reach_after(vn, n, &vn->flushing);
@@ -203,9 +205,10 @@ static int finish_flush(struct vnode *vn, struct inode *n, const struct buffer *
     block_count_write(y, &t, n->ino);
     txn_touch(&t, key);
     struct volume_attr values;
-    struct setattr pending, *along = vn->along;
+    struct setattr pending;
+    const struct setattr *along = vn->along;
     if (b->attrs.any) {
-        pending = pending_attrs_resolve(&b->attrs, n, &values);
+        pending = pending_attrs_resolve(&b->attrs, n, along, &values);
         along = &pending;
         txn_same_times(&t, n);
     }
@@ -220,10 +223,10 @@ static int finish_flush(struct vnode *vn, struct inode *n, const struct buffer *
         n->place = new_place;
     if (appended)
         n->entries = appends;
-    if (along) {
+    if (along)
         inode_take_setattr(n, along, t.reply.time);
-        along->done = true;
-    }
+    if (vn->along)
+        vn->along->done = true;
     block_count_end(y, &t, 1, n);
     pthread_mutex_lock(&vn->lock);
     if (below == UINT64_MAX && !vn->lost)

@@ -298,8 +298,10 @@ static int touch_later(struct vnode *vn, const struct setattr *s, struct inode *
     struct inode n;
     /* The row is read last, or a flush of pending attributes could outdate it unnoticed. */
     if ((s->which & ~head) || !vnode_opens(vn) || volume_check_loss(vn->v) ||
-        vnode_has_pending_attrs(vn) ||
+        inode_has_pending_attrs(vn->v, vn->ino) ||
         cache_inode(vn->v->cache, clock_boot_ns(), vn->ino, NULL, &n) != CACHED_VALID)
+        return 1;
+    if ((s->which & (VOLUME_UID | VOLUME_GID)) && vnode_may_have_chown_elsewhere(vn, &n))
         return 1;
     inode_head(&n, before);
     plan_head(&n, s);

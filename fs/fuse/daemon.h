@@ -96,6 +96,9 @@ struct request {
 void request_begin(struct request *r, fuse_req_t req);
 /* The same for one that base/lock_fence.h may cover. False: it is refused, and has ended. */
 NODISCARD bool request_begin_change(struct request *r, fuse_req_t req);
+/* Before a request takes effect: stores buffered attributes, which it would overtake. request_begin_change includes
+ * this. is_setattr: it takes those of its own file along. 0 or -EINTR. */
+NODISCARD int request_keep_order(const struct request *r, bool is_setattr);
 NODISCARD bool request_waits(struct request *r, enum waiting what); /* false: too many do */
 /* An exiting caller waits while this file's flush advances. The file is borrowed until the reply or the next call.
  * Returns the previous one, or NULL. */

@@ -432,8 +432,8 @@ static void op_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const 
         return;
     }
     allow_quota_admin(&r, name);
-    r.who.is_writer = acl_kind_of(name) == ACL_KIND_ACCESS && barrier_join_writes(&r.barrier);
     int err = synth_is(ino) ? -EOPNOTSUPP : permission_check_acl(&r, ino, name);
+    err = err ?: request_keep_order(&r, acl_kind_of(name) == ACL_KIND_ACCESS);
     request_error(&r,
                   err ? err : volume_setxattr(r.d->volume, ino, name, value, size, flags, &r.who));
 }
@@ -538,6 +538,7 @@ static void op_removexattr(fuse_req_t req, fuse_ino_t ino, const char *name)
     request_begin(&r, req);
     allow_quota_admin(&r, name);
     int err = synth_is(ino) ? -ENODATA : permission_check_acl(&r, ino, name);
+    err = err ?: request_keep_order(&r, false);
     request_error(&r, err ? err : volume_removexattr(r.d->volume, ino, name, &r.who));
 }
 

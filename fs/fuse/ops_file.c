@@ -346,7 +346,8 @@ static void op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 
 static void release(struct request *r, struct handle *h, fuse_ino_t ino)
 {
-    if (barrier_wait(&r->barrier, r) == 0) /* else the mount ends, and its locks with it */
+    const int err = lock_owners_is_empty(r->d->lock_owners) ? 0 : request_keep_order(r, false);
+    if (err == 0 && barrier_wait(&r->barrier, r) == 0) /* else the mount ends, and its locks with it */
         lock_owners_release(r->d->lock_owners, h->record->number, locks_release, r->d->volume);
     if (h->checked_earlier) {
         h->spec.overlay->ops->settled_again(h->spec.overlay->ctx, h->spec.name, &h->opener);
@@ -377,7 +378,8 @@ static void op_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_f
 
     (void)ino, (void)datasync;
     request_begin(&r, req);
-    request_error(&r, h->file ? volume_fsync(h->file) : data_sync(r.d->volume));
+    const int err = request_keep_order(&r, false);
+    request_error(&r, err ?: h->file ? volume_fsync(h->file) : data_sync(r.d->volume));
 }
 
 static void op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t off, off_t len,

@@ -117,8 +117,12 @@ int locks_closed(struct request *r, fuse_ino_t ino, const struct fuse_file_info 
     /* POSIX: any close drops them. Nobody would try again, so the caller may go, the unlock not. It
      * comes first: the next owner of the same name waits for it. */
     slot_owe_unlock(true);
+    const bool is_observable =
+        !lock_owners_is_empty(r->d->lock_owners) || inode_has_buffers(r->d->volume, ino);
     (void)lock_owners_set(r->d->lock_owners, ino, &unlock, 0);
     volume_thread_cancel(NULL);
+    if (is_observable)
+        (void)!request_keep_order(r, false);
     int err =
         barrier_wait(&r->barrier, r) < 0 ? 0 : volume_setlk(r->d->volume, ino, &unlock, false);
     slot_owe_unlock(false);
@@ -180,7 +184,7 @@ static void set_lock(fuse_req_t req, fuse_ino_t ino, const struct fuse_file_info
     locks_thread_report(&r.worker->attempts);
     /* An unlock waits for nobody, so that no signal ends it early. */
     if (!wait || unlock || request_waits(&r, WAITS_FOR_LOCK))
-        err = barrier_wait(&r.barrier, &r) ?: lock_owners_setlk(r.d->lock_owners, ino, lock, wait);
+        err = request_keep_order(&r, false) ?: barrier_wait(&r.barrier, &r) ?: lock_owners_setlk(r.d->lock_owners, ino, lock, wait);
     locks_thread_report(NULL);
     if (unlock && lock->flock && err == 0)
         (void)lock_owners_set(r.d->lock_owners, ino, lock, 0);

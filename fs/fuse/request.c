@@ -138,17 +138,32 @@ static bool passes_fence(void *request)
     return check_fence(request) == 0;
 }
 
+int request_keep_order(const struct request *r, bool is_setattr)
+{
+    const fs_ino ino = channel_request()->nodeid;
+
+    if (r->worker->kind == REQUEST_READS || synth_is(ino) ||
+        (is_setattr && inode_has_pending_attrs(r->d->volume, ino)))
+        return 0;
+    return data_store_pending_attrs(r->d->volume, ino);
+}
+
 /* The session may have ended unnoticed, so the pin repeats the check before the change uses the next one. */
 bool request_begin_change(struct request *r, fuse_req_t req)
 {
     static _Thread_local struct session_pin pin;
 
     request_begin(r, req);
+    int err = request_keep_order(r, channel_request()->opcode == FUSE_SETATTR);
+    if (err) {
+        request_error(r, err);
+        return false;
+    }
     if (!channel_may_be_fenced() || synth_is(r->node) ||
         (lock_owners_is_empty(r->d->lock_owners) && lock_fence_is_idle(r->d->fence)))
         return true;
     const uint64_t session = volume_session(r->d->volume);
-    const int err = check_fence(r);
+    err = check_fence(r);
     if (err) {
         mtime_mask_forbid(r->d->kcache, r->node); /* as after any failed write */
         request_error(r, err);

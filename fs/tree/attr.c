@@ -4,24 +4,11 @@
 #include "cluster/base/clock.h"
 #include "fs/coherence.h"
 
-static bool may_remove(const struct volume_caller *who, uint32_t uid, uint32_t gid)
+bool sticky_forbids(const struct inode *dir, const struct inode *victim,
+                    const struct volume_caller *who)
 {
-    return who->uid == uid || capable_on_inode(who, CAP_FOWNER, uid, gid);
-}
-
-/* A chown may be buffered, or may have been stored since the victim was read. In the second case the caller's compare
- * of its head corrects a permission, but nothing would correct a refusal. */
-int check_sticky(struct volume *v, const struct inode *dir, const struct inode *victim,
-                 const struct volume_caller *who)
-{
-    if (!(dir->mode & S_ISVTX) || who->uid == dir->uid ||
-        (may_remove(who, victim->uid, victim->gid) && !inode_has_pending_attrs(v, victim->ino)))
-        return 0;
-    struct volume_attr now;
-    const int rc = volume_getattr(v, victim->ino, &now);
-    if (rc)
-        return rc == -ESTALE ? 1 : rc;
-    return may_remove(who, now.uid, now.gid) ? 0 : -EPERM;
+    return (dir->mode & S_ISVTX) && who->uid != dir->uid && who->uid != victim->uid &&
+           !capable_on_inode(who, CAP_FOWNER, victim->uid, victim->gid);
 }
 
 /* --- reading ---------------------------------------------------------------------------------- */

@@ -344,6 +344,7 @@ int name_make(struct volume *v, fs_ino dir, const char *name, const struct volum
         return rc;
     if (what->open) {
         vnode_learn(vn, &n);
+        vn->is_made_here = true;
         *what->open = TAKE(vn);
     }
     *ret = n;
@@ -363,6 +364,7 @@ int unnamed_make(struct volume *v, fs_ino dir, const struct volume_caller *who, 
     struct vnode *vn CLEANUP(vnode_put) = vnode_get(v, n.ino);
     vn->unnamed = true;
     vn->never_linked = true;
+    vn->is_made_here = true;
     for (unsigned tries = 0; rc == 0; tries++) {
         struct txn t CLEANUP(txn_finish) = {0};
         inode_plan(&parent, who, &what, &n);

@@ -59,9 +59,8 @@ static int removal(struct volume *v, struct inode *parent, const char *name,
         return -ENOTDIR;
     if (!rmdir && S_ISDIR(victim.mode))
         return -EISDIR;
-    rc = check_sticky(v, parent, &victim, who);
-    if (rc)
-        return rc;
+    if (sticky_forbids(parent, &victim, who))
+        return -EPERM;
     struct txn t CLEANUP(txn_finish) = {0};
     struct bytes dir = KEY(key_inode(parent->ino));
     unsigned head = txn_head(&t, parent);

@@ -73,17 +73,16 @@ static int read_names(struct rename *r)
 static int check_rules(struct rename *r)
 {
     bool exchange = r->flags & RENAME_EXCHANGE, moved_dir = S_ISDIR(r->moved.mode);
-    int rc = check_sticky(r->v, &r->from_dir, &r->moved, r->who);
-    if (rc)
-        return rc;
+    if (sticky_forbids(&r->from_dir, &r->moved, r->who))
+        return -EPERM;
     if (r->target.ino == 0)
         return exchange ? -ENOENT : 0;
     if (r->flags & RENAME_NOREPLACE)
         return -EEXIST;
-    if (r->target.ino != r->moved.ino)
-        rc = check_sticky(r->v, &r->to_dir, &r->target, r->who);
-    if (rc || exchange)
-        return rc;
+    if (r->target.ino != r->moved.ino && sticky_forbids(&r->to_dir, &r->target, r->who))
+        return -EPERM;
+    if (exchange)
+        return 0;
     if (moved_dir && !S_ISDIR(r->target.mode))
         return -ENOTDIR;
     if (!moved_dir && S_ISDIR(r->target.mode))
@@ -298,10 +297,7 @@ static int rename_once(struct rename *r)
     if (rc)
         return rc;
     /* Written, closed and renamed into place: the data is there before the name. */
-    const bool changes_head = inode_has_pending_attrs(r->v, r->moved.ino);
     rc = inode_prepare_name(r->v, r->moved.ino, r->target.ino != 0);
-    if (rc == 0 && changes_head) /* the transaction would only fail its compare */
-        return 1;
     if (rc == 0 && (r->flags & RENAME_EXCHANGE))
         rc = inode_prepare_name(r->v, r->target.ino, true);
     if (rc)

@@ -54,10 +54,8 @@ NODISCARD int txn_inherit_acl(struct volume *v, struct txn *t, struct inode *par
                               struct inode *n);
 
 /* --- attr.c --- */
-/* Whether the sticky bit lets `who` remove the victim, for a transaction that compares its head. 0; -EPERM;
- * 1: look again; or another errno. */
-NODISCARD int check_sticky(struct volume *v, const struct inode *dir, const struct inode *victim,
-                           const struct volume_caller *who);
+bool sticky_forbids(const struct inode *dir, const struct inode *victim,
+                    const struct volume_caller *who);
 
 /* --- dir.c --- */
 /* Reads a small directory into the cache, and finds a name in it. 0; 1: that is not worthwhile; or an

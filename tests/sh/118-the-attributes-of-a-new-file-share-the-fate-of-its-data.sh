@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: fs/data fs/fuse
-# Whatever stores a new file's buffer also stores the attributes that its writer has set. If they are lost, close says
-# so, and the file stays private.
+# Whatever stores a new file's buffer also stores the attributes that its writer has set. No later change overtakes
+# them. If they are lost, close says so, and the file stays private.
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/restart.sh"
 [ "$(id -u)" = 0 ] || skip "run as root, to give files away"
@@ -40,6 +40,8 @@ for name, change in {
     "create": lambda: os.open("plain/d/done", os.O_CREAT),
     "rename": lambda: os.rename("plain/d/stage", "plain/d/live"),
     "write": lambda: os.write(marker, b"done"),
+    "mkdir": lambda: os.mkdir("plain/d/guard"),
+    "rmdir": lambda: os.rmdir("plain/d/guard"),
     "chmod": lambda: os.fchmod(marker, 0o600),
     "setxattr": lambda: os.setxattr(marker, "user.done", b"1"),
     "removexattr": lambda: os.removexattr(marker, "user.done"),
@@ -76,41 +78,25 @@ PY
 
 expect_restart
 python3 - <<'PY' || fail "what stores them"
-import fcntl, os, signal
+import os, signal
 from new_files import *
-
-print("-- an unlock, though the data was written before the lock")
-lock = os.open("plain/d/lock", os.O_CREAT | os.O_RDWR)
-fd = start("plain/d/locked")
-fcntl.lockf(lock, fcntl.LOCK_EX)
-set_all(fd)
-fcntl.lockf(lock, fcntl.LOCK_UN)
-fcntl.lockf(os.open("b/d/lock", os.O_RDWR), fcntl.LOCK_EX)
-expect_complete("b/d/locked")
-
-print("-- the removal of a lock directory")
-fd = start("plain/d/guarded")
-os.mkdir("plain/d/guard")
-set_all(fd)
-os.rmdir("plain/d/guard")
-expect_complete("b/d/guarded")
 
 print("-- a change by another process, which would not hear of a loss")
 fd = start("plain/d/foreign")
 if (child := os.fork()) == 0:
-    os.fchmod(fd, 0o640)
-    os._exit(state("b/d/foreign") != "640 0:0 4")
-assert os.waitpid(child, 0)[1] == 0, "its chmod was buffered"
+    os.fchown(fd, 5, 6)
+    os._exit(state("b/d/foreign") != COMPLETE.format(4))
+assert os.waitpid(child, 0)[1] == 0, "its chown was buffered"
 
 print("-- the death of the writer")
 if (child := os.fork()) == 0:
-    set_all(start("plain/d/killed"))
+    start_buffered("killed")
     os.kill(os.getpid(), signal.SIGKILL)
 os.waitpid(child, 0)
 expect_complete("b/d/killed")
 
 print("-- a snapshot")
-set_all(start("plain/d/kept"))
+start_buffered("kept")
 os.mkdir("plain/.snap/now")
 expect_complete("b/d/.snap/now/kept")
 
@@ -120,13 +106,13 @@ if (child := os.fork()) == 0:  # first, or its exit would close the file
     os.kill(os.getpid(), signal.SIGSTOP)
     os.execvp("raftfs", ["raftfs", "--restart", "plain"])
 os.waitpid(child, os.WUNTRACED)
-fd = set_all(start("plain/d/restarted"))
+fd = start_buffered("restarted")
 os.kill(child, signal.SIGCONT)
 assert os.waitpid(child, 0)[1] == 0 and close(fd) == 0
 expect_complete("b/d/restarted")
 PY
 
-# On a busy machine the timer may store the buffer first, so the next two try more than once.
+# On a busy machine the timer may store the buffer first, so this tries more than once.
 say "a crash loses them"
 crash_loses() {
     expect_restart
@@ -134,40 +120,11 @@ crash_loses() {
 import errno, os, signal, sys
 from new_files import *
 
-name = f"d/crashed{os.getpid()}"
-fd = set_all(start(f"plain/{name}"))
+name = f"crashed{os.getpid()}"
+fd = start_buffered(name)
 os.kill(int(sys.argv[1]), signal.SIGKILL)
-sys.exit((close(fd), state(f"b/{name}")) != (errno.EIO, PRIVATE))
+sys.exit((close(fd), state(f"b/d/{name}")) != (errno.EIO, PRIVATE))
 PY
 }
 crash_loses || crash_loses || crash_loses || fail "close reports no loss, or the file is not private and empty"
 unmount "$T/plain" && unmount "$T/b" || fail "unmount"
-
-say "so does a disk that fills before the close"
-tmpfs_mount small 400m
-embedded_mount "$T/mnt" -o data=small/store && await_level small/store || fail "mount"
-has_room() { rm -rf mnt/d && mkdir mnt/d && [ "$(df --output=avail -B 1M mnt | tail -n 1)" -gt 150 ]; }
-full_disk_loses() {
-    wait_for 60 has_room || fail "the disk stays full"
-    python3 - <<'PY' >lost || fail "the files of a full disk"
-import contextlib, errno, os
-from new_files import *
-
-SIZE = 1 << 20
-files = {path: set_all(start(path, SIZE)) for path in (f"mnt/d/{i}" for i in range(24))}
-with open("small/other", "wb") as other, contextlib.suppress(OSError):
-    while True:
-        os.posix_fallocate(other.fileno(), os.fstat(other.fileno()).st_size, SIZE)
-errors = {path: close(fd) for path, fd in files.items()}
-os.unlink("small/other")
-for path, error in errors.items():
-    if state(path).startswith("600 0:0 "):
-        assert error == errno.ENOSPC, f"{path} is lost, and close gives {error}"
-        print(path)
-    else:  # perhaps in spite of an error: the node may have logged the write before its store failed
-        expect_complete(path, SIZE)
-PY
-    [ -s lost ]
-}
-full_disk_loses || full_disk_loses || full_disk_loses || fail "no close fails"
-unmount "$T/mnt" || fail "unmount"

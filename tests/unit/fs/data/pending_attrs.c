@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The attributes that the writer of a new private file sets are stored with its data. sh/117 to 119 have a kernel. */
+/* The times and owner that the writer of a new private file sets are stored with its data. sh/117 to 119 have a kernel. */
 #include "tests/unit/fs/quota/quota_t.h"
+
+#include "tests/unit/fs/fake_promise.h"
 
 #define THEN  UINT64_C(1234567890)
 #define LATER UINT64_C(2345678901)
@@ -47,11 +49,15 @@ static void set_mode(uint32_t mode)
     change(VOLUME_MODE, (struct volume_attr){.mode = mode});
 }
 
-static void set_all(void)
+static void set_times(void)
 {
     change(TIMES, (struct volume_attr){.atime_ns = THEN, .mtime_ns = THEN});
+}
+
+static void set_all(void)
+{
+    set_times();
     change(OWNER, (struct volume_attr){.uid = user.uid, .gid = 8});
-    set_mode(0644);
 }
 
 /* "mode uid:gid size", as this mount shows them. */
@@ -71,15 +77,16 @@ static const char *shown_after_flush(void)
 
 /* --- what is buffered --- */
 
-TEST(times_owner_and_mode_need_no_transaction_of_their_own)
+TEST(times_owner_and_mode_take_one_transaction_with_the_data)
 {
     begin(0600);
     const unsigned reads = fake_reads(w.a.client), writes = fake_writes(w.a.client);
     set_all();
+    set_mode(0644);
+    assert_string_equal(shown(&w.b), "644 1000:8 4");
     T_OK(volume_flush(w.f));
     assert_int_equal(fake_writes(w.a.client), writes + 1);
     assert_int_equal(fake_reads(w.a.client), reads);
-    assert_string_equal(shown(&w.b), "644 1000:8 4");
     assert_int_equal(attr_of(w.b.v, w.ino).atime_ns, THEN);
     assert_int_equal(attr_of(w.b.v, w.ino).mtime_ns, THEN);
     pair_end(&w);
@@ -89,7 +96,7 @@ TEST(until_the_flush_this_mount_shows_them_and_another_one_an_empty_private_file
 {
     begin(0600);
     set_all();
-    assert_string_equal(shown(&w.a), "644 1000:8 4");
+    assert_string_equal(shown(&w.a), "600 1000:8 4");
     assert_int_equal(attr_of(w.a.v, w.ino).mtime_ns, THEN);
     assert_string_equal(shown(&w.b), "600 0:0 0");
     pair_end(&w);
@@ -97,7 +104,7 @@ TEST(until_the_flush_this_mount_shows_them_and_another_one_an_empty_private_file
 
 static void expect_all_shown(void *arg UNUSED)
 {
-    assert_string_equal(shown(&w.a), "644 1000:8 4");
+    assert_string_equal(shown(&w.a), "600 1000:8 4");
     assert_int_equal(attr_of(w.a.v, w.ino).mtime_ns, THEN);
 }
 
@@ -113,26 +120,15 @@ TEST(this_mount_shows_them_throughout_the_flush)
     }
 }
 
-TEST(they_come_with_the_last_transaction_of_a_large_flush)
-{
-    begin(0600);
-    put_many(w.f, 'x', KIB(1500), 0);
-    set_all();
-    assert_string_equal(shown(&w.b), "600 0:0 0");
-    assert_string_equal(shown_after_flush(), "644 1000:8 1536000");
-    assert_int_equal(attr_of(w.b.v, w.ino).mtime_ns, THEN);
-    pair_end(&w);
-}
-
 /* --- what is stored at once --- */
 
 TEST(a_change_by_somebody_who_has_not_written_is_stored_at_once_after_the_buffered_ones)
 {
     begin(0600);
     set_all();
-    struct volume_attr a = {.mode = 0600}; /* as stored, but not as shown */
-    T_OK(volume_setattr(w.a.v, w.ino, &root, VOLUME_MODE, &a, &a));
-    assert_string_equal(shown(&w.b), "600 1000:8 4");
+    struct volume_attr a = {.uid = 0}; /* as stored, but not as shown */
+    T_OK(volume_setattr(w.a.v, w.ino, &root, VOLUME_UID, &a, &a));
+    assert_string_equal(shown(&w.b), "600 0:8 4");
     pair_end(&w);
 }
 
@@ -140,8 +136,8 @@ TEST(so_is_a_change_of_a_file_that_others_may_open)
 {
     for (uint32_t bit = 1; bit <= 040; bit <<= 1) {
         begin(0600 | bit);
-        set_mode(0600);
-        assert_string_equal(shown(&w.b), "600 0:0 4");
+        set_all();
+        assert_int_equal(attr_of(w.b.v, w.ino).gid, 8);
         pair_end(&w);
     }
 }
@@ -151,20 +147,36 @@ TEST(so_is_a_change_of_a_file_that_has_had_data)
     begin(0600);
     resize(w.a.v, w.ino, 0);
     put(w.f, "more", 0);
-    set_mode(0640);
-    assert_string_equal(shown(&w.b), "640 0:0 4");
+    set_all();
+    assert_string_equal(shown(&w.b), "600 1000:8 4");
     pair_end(&w);
 }
 
-TEST(so_is_a_mode_with_setuid_setgid_or_sticky)
+TEST(so_is_a_change_of_a_file_with_a_large_buffer)
 {
-    for (uint32_t bit = S_ISVTX; bit <= S_ISUID; bit <<= 1) {
-        begin(0600);
-        set_all();
-        set_mode(0755 | bit);
-        assert_int_equal(attr_of(w.b.v, w.ino).mode & 07777, 0755 | bit);
-        pair_end(&w);
-    }
+    begin(0600);
+    put_many(w.f, 'x', KIB(1500), 0);
+    set_all();
+    assert_string_equal(shown(&w.b), "600 1000:8 1536000");
+    pair_end(&w);
+}
+
+TEST(so_is_a_chown_that_takes_the_file_from_a_user)
+{
+    mount_both();
+    start_file(FS_ROOT, &user, 0600);
+    change(OWNER, (struct volume_attr){0});
+    assert_string_equal(shown(&w.b), "600 0:0 4");
+    pair_end(&w);
+}
+
+TEST(so_is_a_mode_and_its_setuid_bit_outlasts_the_earlier_chown)
+{
+    begin(0600);
+    set_all();
+    set_mode(04755);
+    assert_string_equal(shown(&w.b), "4755 1000:8 4");
+    pair_end(&w);
 }
 
 TEST(so_is_a_chown_under_limits_for_users_so_that_the_next_write_meets_the_new_owners)
@@ -179,11 +191,11 @@ TEST(so_is_a_chown_under_limits_for_users_so_that_the_next_write_meets_the_new_o
 
 /* --- what follows on this mount --- */
 
-TEST(a_chmod_back_to_the_stored_mode_counts)
+TEST(a_chown_back_to_the_stored_owner_counts)
 {
     begin(0600);
-    set_mode(0666);
-    set_mode(0600);
+    set_all();
+    change(OWNER, (struct volume_attr){0});
     assert_string_equal(shown_after_flush(), "600 0:0 4");
     pair_end(&w);
 }
@@ -204,56 +216,42 @@ TEST(a_later_write_moves_the_mtime_and_leaves_the_rest)
         else
             write_more(NULL);
         T_OK(volume_flush(w.f));
-        assert_string_equal(shown_after_flush(), "644 1000:8 8");
+        assert_string_equal(shown_after_flush(), "600 1000:8 8");
         assert_true(attr_of(w.b.v, w.ino).mtime_ns > THEN);
         assert_int_equal(attr_of(w.b.v, w.ino).atime_ns, THEN);
         pair_end(&w);
     }
 }
 
-TEST(a_rename_stores_them_first_and_fails_no_compare)
+TEST(they_are_stored_before_a_change_of_another_file)
 {
     begin(0600);
     set_all();
-    const unsigned writes = fake_writes(w.a.client);
-    T_OK(volume_rename(w.a.v, FS_ROOT, "f", FS_ROOT, "g", 0, &root));
-    assert_int_equal(fake_writes(w.a.client), writes + 2);
-    assert_string_equal(shown(&w.b), "644 1000:8 4");
-    pair_end(&w);
-}
-
-TEST(the_sticky_bit_goes_by_the_buffered_owner)
-{
-    struct volume_attr tmp;
-    mount_both();
-    T_OK(volume_mkdir(w.a.v, FS_ROOT, "tmp", &root, 01777, &tmp));
-    start_file(tmp.ino, &other, 0600);
-    set_all();
-    T_ERRNO(EPERM, volume_unlink(w.a.v, tmp.ino, "f", &other));
-    T_ERRNO(EPERM, volume_rename(w.a.v, tmp.ino, "f", tmp.ino, "g", 0, &other));
-    T_OK(volume_unlink(w.a.v, tmp.ino, "f", &user));
+    T_OK(data_store_pending_attrs(w.a.v, FS_ROOT));
+    assert_string_equal(shown(&w.b), "600 1000:8 4");
     pair_end(&w);
 }
 
 /* --- what follows on another mount --- */
 
-TEST(a_later_change_elsewhere_stands_and_the_other_fields_are_stored)
+static const struct volume_attr theirs = {.mode = 04755, .atime_ns = LATER, .mtime_ns = LATER};
+
+TEST(a_change_elsewhere_takes_effect_after_them)
 {
     static const struct {
         unsigned which;
         const char *state;
         uint64_t atime, mtime;
     } cases[] = {
-        {VOLUME_MODE, "400 1000:8 4", THEN, THEN},   {VOLUME_UID, "644 5:8 4", THEN, THEN},
-        {VOLUME_GID, "644 1000:6 4", THEN, THEN},    {VOLUME_ATIME, "644 1000:8 4", LATER, THEN},
-        {VOLUME_MTIME, "644 1000:8 4", THEN, LATER},
+        {VOLUME_MODE, "4755 1000:8 4", THEN, THEN},  {VOLUME_UID, "600 0:8 4", THEN, THEN},
+        {VOLUME_GID, "600 1000:0 4", THEN, THEN},    {VOLUME_ATIME, "600 1000:8 4", LATER, THEN},
+        {VOLUME_MTIME, "600 1000:8 4", THEN, LATER},
     };
-    const struct volume_attr theirs = {
-        .mode = 0400, .uid = 5, .gid = 6, .atime_ns = LATER, .mtime_ns = LATER};
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         begin(0600);
         set_all();
         change_elsewhere(cases[i].which, theirs);
+        assert_string_equal(shown(&w.b), cases[i].state);
         assert_string_equal(shown_after_flush(), cases[i].state);
         assert_int_equal(attr_of(w.b.v, w.ino).atime_ns, cases[i].atime);
         assert_int_equal(attr_of(w.b.v, w.ino).mtime_ns, cases[i].mtime);
@@ -261,34 +259,58 @@ TEST(a_later_change_elsewhere_stands_and_the_other_fields_are_stored)
     }
 }
 
-TEST(a_change_here_after_that_one_stands_too)
+/* --- while this mount is cut off --- */
+
+static void cut_off(void)
+{
+    fake_set_lease(w.a.client, FAKE_LEASE_IDLE);
+}
+
+TEST(a_chown_that_another_change_has_overtaken_is_lost_with_the_data_and_close_says_so)
+{
+    for (int is_chmod = 0; is_chmod < 2; is_chmod++) {
+        begin(0600);
+        set_all();
+        cut_off();
+        change_elsewhere(is_chmod ? VOLUME_MODE : OWNER, theirs);
+        T_ERRNO(EIO, volume_flush(w.f));
+        assert_string_equal(shown(&w.b), is_chmod ? "4755 0:0 0" : "600 0:0 0");
+        pair_end(&w);
+    }
+}
+
+TEST(a_chown_that_another_one_has_replaced_is_no_loss)
 {
     begin(0600);
     set_all();
-    change_elsewhere(VOLUME_MODE, (struct volume_attr){.mode = 0400});
-    assert_string_equal(shown(&w.a), "400 1000:8 4");
-    set_mode(0640);
-    assert_string_equal(shown_after_flush(), "640 1000:8 4");
+    cut_off();
+    change_elsewhere(OWNER, (struct volume_attr){.uid = 5, .gid = 6});
+    assert_string_equal(shown_after_flush(), "600 5:6 4");
     pair_end(&w);
 }
 
-/* The former owner can still change the mode there. */
-TEST(a_setuid_bit_from_elsewhere_does_not_pass_to_the_new_owner)
+TEST(a_time_that_was_set_elsewhere_stands_and_the_other_one_is_stored)
 {
-    begin(0600);
-    set_all();
-    change_elsewhere(VOLUME_MODE, (struct volume_attr){.mode = 04755});
-    assert_string_equal(shown_after_flush(), "755 1000:8 4");
-    pair_end(&w);
+    for (int is_atime = 0; is_atime < 2; is_atime++) {
+        begin(0600);
+        set_times();
+        cut_off();
+        change_elsewhere(is_atime ? VOLUME_ATIME : VOLUME_MTIME, theirs);
+        assert_string_equal(shown_after_flush(), "600 0:0 4");
+        assert_int_equal(attr_of(w.b.v, w.ino).atime_ns, is_atime ? LATER : THEN);
+        assert_int_equal(attr_of(w.b.v, w.ino).mtime_ns, is_atime ? THEN : LATER);
+        pair_end(&w);
+    }
 }
 
 TEST(data_that_overwrites_another_mounts_gets_a_new_mtime)
 {
     begin(0600);
-    set_all();
-    struct volume_file *theirs = open_file(w.b.v, w.ino, O_WRONLY);
-    put(theirs, "TEXT", 0);
-    volume_file_close(theirs);
+    set_times();
+    cut_off();
+    struct volume_file *f = open_file(w.b.v, w.ino, O_WRONLY);
+    put(f, "TEXT", 0);
+    volume_file_close(f);
     const uint64_t before = attr_of(w.b.v, w.ino).mtime_ns;
     T_OK(volume_flush(w.f));
     assert_true(attr_of(w.b.v, w.ino).mtime_ns > before);
@@ -304,7 +326,7 @@ TEST(a_full_disk_loses_them_with_the_data_and_close_says_so)
     fake_full(w.k, true);
     T_ERRNO(ENOSPC, volume_flush(w.f));
     assert_string_equal(shown(&w.b), "600 0:0 0");
-    assert_int_equal(attr_of(w.a.v, w.ino).mode & 07777, 0600);
+    assert_int_equal(attr_of(w.a.v, w.ino).uid, 0);
     pair_end(&w);
 }
 
@@ -314,18 +336,17 @@ TEST(a_flush_that_is_repeated_although_it_had_landed_keeps_the_mtime)
     set_all();
     volume_freed(w.a.v); /* so that it tries again */
     fake_fail_answer(w.a.client, 1, -ERR_NO_SPACE);
-    assert_string_equal(shown_after_flush(), "644 1000:8 4");
+    assert_string_equal(shown_after_flush(), "600 1000:8 4");
     assert_int_equal(attr_of(w.b.v, w.ino).mtime_ns, THEN);
     pair_end(&w);
 }
 
-TEST(they_outlast_a_time_out_and_do_not_undo_what_was_changed_meanwhile)
+TEST(they_outlast_a_time_out)
 {
     begin(0600);
     set_all();
     fake_time_out(w.a.client);
-    change_elsewhere(VOLUME_MODE, (struct volume_attr){.mode = 0400});
-    assert_string_equal(shown_after_flush(), "400 1000:8 4");
+    assert_string_equal(shown_after_flush(), "600 1000:8 4");
     pair_end(&w);
 }
 
