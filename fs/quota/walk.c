@@ -17,6 +17,7 @@
 
 #define WINDOW_MIN    2 /* threads at work */
 #define WINDOW_MAX    16
+#define REST_MAX_NS   (UINT64_C(250) * 1000 * 1000)
 #define COMPARES_EACH 6 /* name, sizes, quota number, owner, attributes, and a directory's head */
 #define STEP_INODES   ((TXN_COMPARES_MAX - 1) / COMPARES_EACH)
 
@@ -54,11 +55,11 @@ struct walk {
 
     pthread_mutex_t lock; /* a leaf */
     pthread_cond_t wake;
-    GQueue steps;             /* lock; struct step */
-    GQueue dirs;              /* lock; struct dir, with entries still to be listed */
-    bool done;                /* lock */
-    unsigned working, window; /* lock: threads that have work, and how many may */
-    uint64_t fastest_ns;      /* lock: of a step's commit */
+    GQueue steps;                        /* lock; struct step */
+    GQueue dirs;                         /* lock; struct dir, with entries still to be listed */
+    bool done;                           /* lock */
+    unsigned working, window;            /* lock: threads that have work, and how many may */
+    uint64_t fastest_ns[GROUPS_MAX + 1]; /* lock: of a commit, by client_group; 0: none yet */
 };
 
 static void enqueue(struct walk *w, GQueue *queue, void *work)
@@ -140,17 +141,28 @@ static void dir_unref(struct walk *w, struct dir *d)
 
 /* --- steps ------------------------------------------------------------------------------------ */
 
-static int commit(struct walk *w, struct txn *t)
+/* Adapts the window to the time of a commit. Returns for how long the thread is to rest: two threads that rest about as
+ * long as they read and commit load a link like one, and yet a commit that hangs does not stop the walk. */
+static uint64_t adapt_window(struct walk *w, unsigned group, uint64_t took_ns)
+{
+    pthread_mutex_lock(&w->lock);
+    uint64_t *fastest_ns = &w->fastest_ns[group];
+    *fastest_ns = *fastest_ns ? MIN(*fastest_ns, took_ns) : took_ns;
+    const bool queued = took_ns / 2 > *fastest_ns, rests = queued && w->window == WINDOW_MIN;
+    w->window = CLAMP(queued ? w->window - 1 : w->window + 1, WINDOW_MIN, WINDOW_MAX);
+    pthread_mutex_unlock(&w->lock);
+    return rests ? MIN(2 * took_ns, REST_MAX_NS) : 0;
+}
+
+static int commit(struct walk *w, struct txn *t, uint16_t shard)
 {
     const uint64_t began_ns = clock_mono_ns();
     const int rc = volume_run(w->v, t);
     const uint64_t took_ns = clock_mono_ns() - began_ns;
-    pthread_mutex_lock(&w->lock);
-    w->fastest_ns = MIN(w->fastest_ns, took_ns);
-    w->window =
-        CLAMP(took_ns / 2 > w->fastest_ns ? w->window - 1 : w->window + 1, WINDOW_MIN, WINDOW_MAX);
-    pthread_mutex_unlock(&w->lock);
-    return rc;
+    if (rc || t->reply.n_versions == 0) /* failed, or only logged by write-back */
+        return rc;
+    g_usleep(adapt_window(w, client_group(w->v->client, shard), took_ns) / 1000);
+    return 0;
 }
 
 /* Appends what the entry needs. True: it is a directory that is to be entered. */
@@ -204,7 +216,7 @@ static int step_once(struct walk *w, struct step *s)
         if (add_entry(w, &t, &entries[i], &row, d->inode.quota))
             subdirs[n_subdirs++] = row.ino;
     }
-    rc = t.m.n_writes ? commit(w, &t) : 0;
+    rc = t.m.n_writes ? commit(w, &t, (uint16_t)ino_shard(entries[0].ino)) : 0;
     for (unsigned i = 0; i < n_subdirs && rc == 0; i++)
         add_dir(w, d, subdirs[i]);
     if (rc <= 0 || t.reply.failed >= t.m.n_compares)
@@ -341,7 +353,7 @@ static int work(void *walk, size_t i UNUSED)
 
 int walk_tree(struct volume *v, uint64_t session, fs_ino top, bool everything)
 {
-    struct walk w = {v, session, everything, .window = WINDOW_MIN, .fastest_ns = UINT64_MAX};
+    struct walk w = {v, session, everything, .window = WINDOW_MIN};
     pthread_mutex_init(&w.lock, NULL);
     pthread_cond_init(&w.wake, NULL);
     add_dir(&w, NULL, top);
