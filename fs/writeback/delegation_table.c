@@ -103,7 +103,8 @@ void delegation_reset(struct writeback *wb, struct write_delegation *d)
     *d = (struct write_delegation){.shard = d->shard,
                                    .busy = d->busy,
                                    .no_take_until_ns = d->no_take_until_ns,
-                                   .no_ahead_until_ns = d->no_ahead_until_ns};
+                                   .no_ahead_until_ns = d->no_ahead_until_ns,
+                                   .ahead_hash = d->ahead_hash};
 }
 
 static void recall(struct writeback *wb, struct write_delegation *d, fs_ino ino)

@@ -7,9 +7,10 @@
 
 #include "cluster/base/proto/delegation.h"
 
-#define NAMES_AHEAD 1024
-#define DIRS_AHEAD  16
-#define IDS_SPARE   256 /* of a delegation, for files that are needed: a full one is returned */
+#define NAMES_AHEAD      1024
+#define DIRS_AHEAD       16
+#define AHEAD_PER_CHANGE 3   /* in large directories, after the first NAMES_AHEAD */
+#define IDS_SPARE        256 /* of a delegation, for files that are needed: a full one is returned */
 
 struct listing {
     struct cache_name *names;
@@ -51,6 +52,16 @@ static bool is_large(struct writeback *wb, fs_ino dir)
     return cache_inode(wb->o.cache, 0, dir, NULL, &row) != CACHED_NOT && row.entries > NAMES_AHEAD;
 }
 
+/* How many entries of large directories may be taken ahead now. Each is a debt that later changes pay off, so a
+ * program that changes a few of the files does not keep all the others from other mounts. */
+static unsigned allowance(struct writeback *wb)
+{
+    const uint64_t paid = AHEAD_PER_CHANGE * (wb->stats.logged - wb->policy.ahead_logged);
+    wb->policy.ahead_logged = wb->stats.logged;
+    wb->policy.ahead_debt -= (unsigned)MIN(paid, wb->policy.ahead_debt);
+    return NAMES_AHEAD - wb->policy.ahead_debt;
+}
+
 /* Wants up to `most` entries of a large directory. Few of a listing may lie in the shard that is being taken, so
  * it lists on for as long as that finds any. Returns the hash at which it has stopped; 0 at the end. */
 static uint64_t want_entries_after(struct writeback *wb, uint64_t session, fs_ino dir,
@@ -66,25 +77,26 @@ static uint64_t want_entries_after(struct writeback *wb, uint64_t session, fs_in
             most -= want(wb, session, &l.names[i], false);
             hash = l.names[i].hash;
         }
+        wb->policy.ahead_debt += before - most;
     }
     return hash;
 }
 
 /* rm(1) mostly goes in the order of readdir, so its name tells what comes next. A change of an inode has no name, so
- * each TAKE goes on where the last has ended. Some of these files may have been changed already: if they could fill
- * the delegation, it would be returned after each few changes. */
+ * each TAKE goes on where the last of its shard has ended. Some of these files may have been changed already: if they
+ * could fill the delegation, it would be returned after each few changes. */
 static void want_other_files(struct writeback *wb, uint64_t session, const struct footprint *f,
                              fs_ino dir)
 {
     if (!is_large(wb, dir)) {
         want_entries(wb, session, dir);
     } else if (f->name_hash) {
-        want_entries_after(wb, session, dir, f->name_hash, NAMES_AHEAD);
+        want_entries_after(wb, session, dir, f->name_hash, allowance(wb));
     } else {
-        const unsigned used = delegation_of(wb, f->inodes[0].ino)->n_listed + IDS_SPARE;
-        const unsigned room = DELEGATION_IDS_MAX - MIN(used, DELEGATION_IDS_MAX);
-        wb->policy.ahead_hash =
-            want_entries_after(wb, session, dir, wb->policy.ahead_hash, MIN(room, NAMES_AHEAD));
+        struct write_delegation *d = delegation_of(wb, f->inodes[0].ino);
+        const unsigned room = DELEGATION_IDS_MAX - MIN(d->n_listed + IDS_SPARE, DELEGATION_IDS_MAX);
+        const unsigned allowed = allowance(wb);
+        d->ahead_hash = want_entries_after(wb, session, dir, d->ahead_hash, MIN(room, allowed));
     }
 }
 

@@ -75,6 +75,7 @@ struct write_delegation {
     uint64_t asked_ns; /* since when that has waited for the cluster; 0: it does not */
     GArray *wanted;    /* struct wanted_inode; NULL: no TAKE is wanted */
     uint64_t no_take_until_ns, no_ahead_until_ns;
+    uint64_t ahead_hash; /* where take_ahead goes on in a large directory */
 };
 
 /* Tests change these before the first operation, so that they do not depend on time. */
@@ -140,7 +141,8 @@ struct writeback {
         GHashTable *contended;        /* ino -> struct contended_inode */
         uint64_t changed_ns[2];       /* the last two changes, the newer first */
         fs_ino last_dir, last_parent; /* that last needed a TAKE, and its parent */
-        uint64_t ahead_hash;          /* where take_ahead goes on in a large directory */
+        unsigned ahead_debt;          /* files taken ahead that no change has paid for, */
+        uint64_t ahead_logged;        /* as of this value of stats.logged */
     } policy;
 
     struct {

@@ -268,8 +268,9 @@ static void list_whole(struct volume *v, fs_ino dir)
         T_OK(volume_readdir(v, dir, from = last, false, note_cookie, &last));
 }
 
-/* Changes the mode of each file of a directory that b fills, and returns the TAKEs for it. */
-static uint64_t takes_for_chmod(unsigned files, unsigned shards, bool in_order_of_readdir)
+/* Changes the mode of some files of a directory that b fills. */
+static struct writeback_stats chmod_some(unsigned changed, unsigned files, unsigned shards,
+                                         bool in_order_of_readdir)
 {
     struct pair p = writeback_pair();
     struct arena a CLEANUP(arena_finish) = {0};
@@ -281,31 +282,46 @@ static uint64_t takes_for_chmod(unsigned files, unsigned shards, bool in_order_o
     (void)attr_of(p.a.v, p.ino);
     list_whole(p.a.v, p.ino);
     assert_true(cache_list(p.a.cache, 0, p.ino, 0, files, &a, &names, &n, &more));
-    for (unsigned i = 0; i < files; i++) {
+    for (unsigned i = 0; i < changed; i++) {
         struct volume_attr attr = {.mode = 0600};
         const fs_ino ino = find(p.a.v, p.ino, in_order_of_readdir ? names[i].name : numbered(i));
         T_OK(volume_setattr(p.a.v, ino, &root, VOLUME_MODE, &attr, &attr));
     }
     const struct writeback_stats stats = stats_of(&p.a);
-    assert_int_equal(stats.logged, files);
+    assert_int_equal(stats.logged, changed);
     pair_end(&p);
-    return stats.takes;
+    return stats;
 }
 
-TEST(the_files_of_a_large_directory_are_taken_a_thousand_at_a_time_in_whatever_order_they_change)
+static uint64_t takes_for_chmod(unsigned files, unsigned shards, bool in_order_of_readdir)
+{
+    return chmod_some(files, files, shards, in_order_of_readdir).takes;
+}
+
+TEST(the_files_of_a_large_directory_are_taken_a_thousand_at_a_time_in_the_order_of_readdir)
 {
     assert_in_range(takes_for_chmod(3000, 1, true), 1, 4);
-    assert_in_range(takes_for_chmod(3000, 1, false), 1, 4);
 }
 
-TEST(a_large_directory_that_is_spread_out_needs_one_take_for_each_shard)
+TEST(most_files_of_a_large_directory_need_no_take_in_whatever_order_they_change)
 {
-    assert_int_equal(takes_for_chmod(3000, FAKE_SHARDS, true), FAKE_SHARDS);
+    assert_in_range(takes_for_chmod(3000, 1, false), 1, 3000 / 8);
+}
+
+TEST(a_few_changes_in_a_large_directory_take_only_a_few_files_beyond_the_first_thousand)
+{
+    assert_in_range(chmod_some(100, 3000, 1, false).inodes, 1024, 1024 + 4 * 100);
+}
+
+TEST(a_large_directory_that_is_spread_out_needs_a_few_takes_for_each_shard)
+{
+    assert_in_range(takes_for_chmod(3000, FAKE_SHARDS, true), FAKE_SHARDS, 10 * FAKE_SHARDS);
 }
 
 TEST(files_that_are_taken_ahead_do_not_fill_a_delegation_again_and_again)
 {
-    assert_in_range(takes_for_chmod(DELEGATION_IDS_MAX + 200, 1, false), 1, DELEGATION_IDS_MAX / 8);
+    const unsigned files = DELEGATION_IDS_MAX + 200;
+    assert_in_range(chmod_some(files, files, 1, false).returns, 0, 2);
 }
 
 TEST(from_the_second_directory_of_a_tree_on_the_next_ones_are_taken_ahead)
