@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# wide.sh - each feature and each command of raftfsctl whose work grows with the data, on a small tree and on ten times
+# wide.sh - how the time of features and of raftfsctl's commands grows with the data: on a small tree and on ten times
 # that, beside a yardstick. Fails if a row does, and asserts no time. Needs root and restic.
 #
 #   sh tests/bench/wide.sh                                           about three minutes
@@ -23,7 +23,9 @@
 #   its time   for the large tree; restic spends about half a second of it on its key
 #   ratio      the row's time for the large tree over that
 #
-# There is no row for the commands that grow only with the number of nodes, mounts or certificates.
+# There is no row for the commands that grow only with the number of nodes, mounts or certificates. Other benchmarks
+# time clones (snapshots.sh), large files (bulk.sh), creates under a quota (quota.sh), sorting and tables (sort.sh,
+# tables.sh), incremental jobs (keep.sh), upgrades (restart.sh, rolling.sh) and the repair after a node's death (heal.sh).
 . "$(dirname "$0")/../lib/bench.sh"
 need_fuse
 need_own_network
