@@ -413,6 +413,7 @@ static void sweep_all(struct guests *all, uint64_t now_ns)
         op_act_as(&r, (struct guest_user){0});
         op_begin(&r);
         handles_close_unclaimed(&r, now_ns);
+        inodes_drop_unclaimed(g, now_ns);
         inodes_sweep(&r, now_ns);
         op_end(&r);
         guest_unref(g);

@@ -161,21 +161,30 @@ bool handles_are_plentiful(const struct op *r)
     return are;
 }
 
+static void set_ahead_ns(struct guest *g, uint64_t number, uint64_t ahead_ns)
+{
+    pthread_mutex_lock(&g->all->lock);
+    struct handle *h = g_hash_table_lookup(g->handles, &number);
+    if (h)
+        h->ahead_ns = ahead_ns;
+    pthread_mutex_unlock(&g->all->lock);
+}
+
 int handle_add_ahead(struct op *r, fs_ino ino, struct volume_file *file, uint64_t *ret_number)
 {
-    struct guest *g = r->guest;
     uint64_t number = 0;
     const int rc = handle_add(r, ino, O_RDONLY, file, &number);
 
     if (rc)
         return rc;
-    pthread_mutex_lock(&g->all->lock);
-    struct handle *h = g_hash_table_lookup(g->handles, &number);
-    if (h)
-        h->ahead_ns = clock_mono_ns();
-    pthread_mutex_unlock(&g->all->lock);
+    set_ahead_ns(r->guest, number, clock_mono_ns());
     *ret_number = number;
     return 0;
+}
+
+void handle_claim(struct guest *g, uint64_t number)
+{
+    set_ahead_ns(g, number, 0);
 }
 
 void handles_close_unclaimed(struct op *r, uint64_t now_ns)

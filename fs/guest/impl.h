@@ -68,6 +68,7 @@ struct guest {
     struct guest_rights rights; /* of its first request, for the sweep; owns the directory */
     GHashTable *inodes;         /* struct known */
     bool has_evictions;         /* some may be pending */
+    uint64_t claims_due_ns;     /* no unclaimed lookup expires earlier; 0: there is none */
     uint64_t lru_clock;         /* a clock for LRU: ticks with each use of an inode */
     GHashTable *handles;        /* struct handle */
     uint64_t last_handle;
@@ -268,6 +269,10 @@ NODISCARD int inode_adopt(struct op *r, fs_ino ino, const struct location *at);
 NODISCARD int inode_adopt_unlinked(struct op *r, fs_ino ino);
 /* Records an inode that the reply names as r->name. Takes over a reference (volume_ref). */
 void inode_found(struct op *r, const struct volume_attr *a);
+/* The same for GUEST_WALK: the lookup expires unless the mount claims it (guest_return). */
+void inode_found_ahead(struct op *r, const struct volume_attr *a);
+void inode_settle_lookup(struct guest *g, fs_ino ino, bool is_claimed);
+void inodes_drop_unclaimed(struct guest *g, uint64_t now_ns);
 void inode_moved(struct guest *g, fs_ino ino, const struct location *to);
 struct location inode_location(struct guest *g, fs_ino ino);
 /* Prepends the names by which the mount came from `top` to `dir`. False: not all are known, or fit. */
@@ -364,7 +369,7 @@ struct handle {
     bool unreported;  /* the program may have got EINTR instead */
     uint64_t told_by; /* guests.lock, both: the FLUSH that has last told of a loss, or 0 */
     uint64_t told_count; /* of the file's losses then */
-    uint64_t ahead_ns;   /* guests.lock: when GUEST_WALK opened it; 0 once a request has used it */
+    _Atomic uint64_t ahead_ns; /* since when it awaits a claim or a request (guest_return); or 0 */
 };
 void handles_init(struct guest *g);
 void handles_free(struct guest *g);
@@ -379,6 +384,7 @@ bool handles_are_plentiful(const struct op *r);
 /* handle_add for such a file or directory, which is open for reading. */
 NODISCARD int handle_add_ahead(struct op *r, fs_ino ino, struct volume_file *file,
                                uint64_t *ret_number);
+void handle_claim(struct guest *g, uint64_t number);
 /* Closes those of them that the mount seems not to know (guest_entry). */
 void handles_close_unclaimed(struct op *r, uint64_t now_ns);
 /* All open handles. The array holds a reference on each. */

@@ -20,6 +20,7 @@ struct guest_inode {
     uint64_t lookups, used;
     uint64_t checked_ns, data_version; /* as of the last check that found it inside */
     uint64_t polled_ns;
+    uint64_t unclaimed, claim_due_ns; /* those of the lookups that await a guest_return */
     unsigned opens;
     uint64_t opening; /* as in guest_file_state, while it is open */
     bool is_directory;
@@ -111,9 +112,9 @@ static void set_location(struct guest_inode *k, const struct location *at)
 }
 
 /* Takes over a reference. */
-static void add(struct guest *g, const struct volume_attr *a, const struct location *at)
+static struct guest_inode *add_locked(struct guest *g, const struct volume_attr *a,
+                                      const struct location *at)
 {
-    pthread_mutex_lock(&g->all->lock);
     struct guest_inode *k = find(g, a->ino);
     if (!k) {
         if (g_hash_table_size(g->inodes) >= INODES_MAX)
@@ -135,6 +136,13 @@ static void add(struct guest *g, const struct volume_attr *a, const struct locat
             links_remember(g, k->ino, &was);
     }
     set_location(k, at);
+    return k;
+}
+
+static void add(struct guest *g, const struct volume_attr *a, const struct location *at)
+{
+    pthread_mutex_lock(&g->all->lock);
+    (void)add_locked(g, a, at);
     pthread_mutex_unlock(&g->all->lock);
 }
 
@@ -258,6 +266,65 @@ void inode_closed(struct guest *g, fs_ino ino)
             links_forget(g, ino);
         drop_unused(g, k);
     }
+}
+
+/* --- the lookups of walks ----------------------------------------------------------------------- */
+
+void inode_found_ahead(struct op *r, const struct volume_attr *a)
+{
+    const struct location at = location_of(r->ino, r->name);
+    struct guest *g = r->guest;
+
+    pthread_mutex_lock(&g->all->lock);
+    struct guest_inode *k = add_locked(g, a, &at);
+    k->unclaimed++;
+    k->claim_due_ns = clock_deadline(GUEST_SILENCE_MS);
+    g->claims_due_ns = g->claims_due_ns ?: k->claim_due_ns;
+    pthread_mutex_unlock(&g->all->lock);
+}
+
+void inode_settle_lookup(struct guest *g, fs_ino ino, bool is_claimed)
+{
+    pthread_mutex_lock(&g->all->lock);
+    struct guest_inode *k = g_hash_table_lookup(g->inodes, &ino);
+    if (k) {
+        k->unclaimed -= k->unclaimed > 0;
+        k->lookups -= !is_claimed && k->lookups > 0;
+        drop_unused(g, k);
+    }
+    pthread_mutex_unlock(&g->all->lock);
+}
+
+/* With the lock held. Returns when the next lookup expires, or 0. */
+static uint64_t expire_lookups(struct guest *g, uint64_t now_ns)
+{
+    GHashTableIter all;
+    gpointer value;
+    uint64_t next_ns = 0;
+
+    g_hash_table_iter_init(&all, g->inodes);
+    while (g_hash_table_iter_next(&all, NULL, &value)) {
+        struct guest_inode *k = value;
+        if (k->unclaimed == 0)
+            continue;
+        if (now_ns < k->claim_due_ns) {
+            next_ns = MIN(next_ns ?: UINT64_MAX, k->claim_due_ns);
+            continue;
+        }
+        k->lookups -= MIN(k->lookups, k->unclaimed);
+        k->unclaimed = 0;
+        if (k->lookups == 0 && k->opens == 0 && drop(NULL, k, g))
+            g_hash_table_iter_remove(&all);
+    }
+    return next_ns;
+}
+
+void inodes_drop_unclaimed(struct guest *g, uint64_t now_ns)
+{
+    pthread_mutex_lock(&g->all->lock);
+    if (g->claims_due_ns && g->claims_due_ns <= now_ns)
+        g->claims_due_ns = expire_lookups(g, now_ns);
+    pthread_mutex_unlock(&g->all->lock);
 }
 
 /* --- whether one may be used -------------------------------------------------------------------- */

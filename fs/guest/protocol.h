@@ -345,13 +345,17 @@ struct guest_walk_in {
     uint32_t contents;    /* further ones, of so many bytes in all */
     uint32_t directories; /* so many */
 };
-/* What the mount has got with an earlier entry, and needs no more. Either may be 0. */
+/* Gives back the lookup and the handle of an earlier entry, or claims those that the kernel has got. */
 struct guest_return {
-    uint64_t nodeid; /* one lookup of it */
-    uint64_t handle;
+    uint64_t nodeid;
+    uint64_t handle; /* or 0 */
+    uint32_t claims; /* GUEST_CLAIMS_ */
+    uint32_t padding;
 };
-/* The node closes a handle that it has opened if for GUEST_SILENCE_MS no request has used it and no GUEST_STAMPS has
- * named the file, because the reply may have been lost. */
+#define GUEST_CLAIMS_LOOKUP 1U
+#define GUEST_CLAIMS_HANDLE 2U
+/* The mount sends one guest_return for each entry that was found. Either message may be lost, so after GUEST_SILENCE_MS
+ * the node takes back what is unclaimed. It spares a handle that a request has used, or whose file GUEST_STAMPS names. */
 struct guest_entry {
     /* GUEST_FOUND: the node has counted a lookup. GUEST_LEASED: the name for this caller, the attributes and what
      * follows. GUEST_HAS_ACL, GUEST_LISTING_ENDS. */

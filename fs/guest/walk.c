@@ -43,8 +43,11 @@ static void take_back(struct op *r, struct bytes returns)
 
     for (size_t at = 0; at < returns.n; at += sizeof(one)) {
         memcpy(&one, returns.p + at, sizeof(one));
-        handle_close(r, one.handle);
-        inode_forget(r->guest, one.nodeid, 1);
+        if (one.claims & GUEST_CLAIMS_HANDLE)
+            handle_claim(r->guest, one.handle);
+        else if (one.handle)
+            handle_close(r, one.handle);
+        inode_settle_lookup(r->guest, one.nodeid, one.claims & GUEST_CLAIMS_LOOKUP);
     }
 }
 
@@ -118,7 +121,7 @@ static void answer_entry(struct walk *w, const char *name, const struct volume_a
                                 .attr = fuse_attr_of(a)};
 
     r->name = name;
-    inode_found(r, a);
+    inode_found_ahead(r, a);
     (void)enc_room(r->answer, sizeof(entry));
     if (is_leased && S_ISREG(a->mode) && fits(w, a)) {
         w->room -= (uint32_t)a->size + GUEST_WALK_OPEN_COST;

@@ -3,7 +3,7 @@
  * batches.c - keeps the entries of GUEST_WALK replies while their lease holds, and gives back what no program has used.
  *
  * The node has counted one lookup of each entry, and may have opened its file. Each of the two either passes to the
- * kernel, or is returned to the node.
+ * kernel and is claimed, or is returned to the node.
  */
 #include "fs/fuse/relay/batches.h"
 
@@ -64,11 +64,12 @@ static void retire(struct batches *all, GList *link)
 
     for (unsigned i = 0; i < b->n; i++) {
         const struct batch_entry *e = &b->entries[i];
-        const bool has_handle = e->handle == HANDLE_UNUSED || e->handle == HANDLE_RELEASED;
-        const struct guest_return unused = {.nodeid = e->was_looked_up ? 0 : e->ino,
-                                            .handle = has_handle ? e->is.opened.fh : 0};
-        if (unused.nodeid || unused.handle)
-            g_array_append_val(all->returns, unused);
+        const bool closes = e->handle == HANDLE_UNUSED || e->handle == HANDLE_RELEASED;
+        const struct guest_return one = {.nodeid = e->ino,
+                                         .handle = e->is.opened.fh,
+                                         .claims = (e->was_looked_up ? GUEST_CLAIMS_LOOKUP : 0) |
+                                                   (e->is.opened.fh && !closes ? GUEST_CLAIMS_HANDLE : 0)};
+        g_array_append_val(all->returns, one);
         unlist(all, e);
     }
     g_queue_delete_link(&all->list, link);
