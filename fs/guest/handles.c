@@ -170,16 +170,13 @@ static void set_ahead_ns(struct guest *g, uint64_t number, uint64_t ahead_ns)
     pthread_mutex_unlock(&g->all->lock);
 }
 
-int handle_add_ahead(struct op *r, fs_ino ino, struct volume_file *file, uint64_t *ret_number)
+int handle_add_ahead(struct op *r, fs_ino ino, struct volume_file *file, uint64_t *number)
 {
-    uint64_t number = 0;
-    const int rc = handle_add(r, ino, O_RDONLY, file, &number);
+    const int rc = handle_add(r, ino, O_RDONLY, file, number);
 
-    if (rc)
-        return rc;
-    set_ahead_ns(r->guest, number, clock_mono_ns());
-    *ret_number = number;
-    return 0;
+    if (rc == 0)
+        set_ahead_ns(r->guest, *number, clock_mono_ns());
+    return rc;
 }
 
 void handle_claim(struct guest *g, uint64_t number)

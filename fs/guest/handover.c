@@ -12,6 +12,11 @@
 #include "fs/guest/impl.h"
 #include "fs/guest/permissions.h"
 
+uint32_t handover_encode_flags(const struct handle *h)
+{
+    return guest_flags_encode((uint32_t)h->flags) | (h->ahead_ns ? GUEST_IS_UNCLAIMED : 0);
+}
+
 bool handover_list(struct op *r, struct handle *h)
 {
     pthread_mutex_lock(&r->guest->all->lock);
@@ -28,7 +33,7 @@ bool handover_list(struct op *r, struct handle *h)
     const struct guest_open_file file = {.handle = h->number,
                                          .ino = moves ? h->ino : 0,
                                          .dir = at.dir,
-                                         .flags = guest_flags_encode((uint32_t)h->flags) |
+                                         .flags = handover_encode_flags(h) |
                                                   (opener_len ? GUEST_HAS_OPENER : 0),
                                          .name_len = (uint32_t)(opener_len + strlen(at.name))};
     op_answer(r, &file, sizeof(file));
@@ -69,12 +74,17 @@ int handover_flags(uint32_t listed)
     return guest_flags_decode(listed) & VOLUME_OPEN_FLAGS & ~O_TRUNC;
 }
 
+int handover_add(struct op *r, fs_ino ino, uint32_t listed, struct volume_file *file, uint64_t number)
+{
+    return listed & GUEST_IS_UNCLAIMED ? handle_add_ahead(r, ino, file, &number)
+                                       : handle_add(r, ino, handover_flags(listed), file, &number);
+}
+
 static int reopen(struct op *r, const struct guest_open_file *was, const struct location *at)
 {
     const int flags = handover_flags(was->flags);
     struct volume_file *file = NULL;
     struct volume_attr a;
-    uint64_t number = was->handle;
     int rc = inode_adopt(r, was->ino, at);
 
     if (rc == 0)
@@ -83,7 +93,7 @@ static int reopen(struct op *r, const struct guest_open_file *was, const struct 
         rc = handover_may_reopen(r, &a, flags);
     if (rc == 0 && S_ISREG(a.mode))
         rc = volume_file_open(r->volume, a.ino, flags, &r->who, &file);
-    return rc ? rc : handle_add(r, a.ino, flags, file, &number);
+    return rc ? rc : handover_add(r, a.ino, was->flags, file, was->handle);
 }
 
 /* *opener stays as it is if the file names none. */

@@ -383,7 +383,7 @@ NODISCARD int handle_add(struct op *r, fs_ino ino, int flags, struct volume_file
 bool handles_are_plentiful(const struct op *r);
 /* handle_add for such a file or directory, which is open for reading. */
 NODISCARD int handle_add_ahead(struct op *r, fs_ino ino, struct volume_file *file,
-                               uint64_t *ret_number);
+                               uint64_t *number);
 void handle_claim(struct guest *g, uint64_t number);
 /* Closes those of them that the mount seems not to know (guest_entry). */
 void handles_close_unclaimed(struct op *r, uint64_t now_ns);
@@ -457,6 +457,10 @@ int op_resume(struct op *r);
 /* Flushes a handle, and answers with its guest_open_file. False: it has a loss to report, and is not listed. */
 bool handover_list(struct op *r, struct handle *h);
 int handover_flags(uint32_t listed); /* those to open it with */
+uint32_t handover_encode_flags(const struct handle *h);
+/* handle_add for a handle that another node has listed with these flags. */
+NODISCARD int handover_add(struct op *r, fs_ino ino, uint32_t listed, struct volume_file *file,
+                           uint64_t number);
 NODISCARD int handover_may_reopen(const struct op *r, const struct volume_attr *a, int flags);
 
 int op_lease(struct op *r);

@@ -329,7 +329,7 @@ static void describe_file(struct op *r, const struct parked *p, struct handle **
     op_answer(r, &file, sizeof(file));
     for (guint i = 0; i < n; i++) {
         const struct moved_handle h = {.number = handles[i]->number,
-                                       .flags = guest_flags_encode((uint32_t)handles[i]->flags),
+                                       .flags = handover_encode_flags(handles[i]),
                                        .opener = handles[i]->opener};
         op_answer(r, &h, sizeof(h));
     }

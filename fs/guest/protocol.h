@@ -260,6 +260,8 @@ struct guest_leave_in {
 /* Among the flags of a guest_open_file of a workstation: a guest_user precedes the name, and counts in name_len.
  * Without it, the opener is the caller of the GUEST_REOPEN. */
 #define GUEST_HAS_OPENER (1U << 31)
+/* Among those of any handle that moves: it was opened ahead, and the mount has not claimed it (guest_return). */
+#define GUEST_IS_UNCLAIMED (1U << 30)
 struct guest_user {
     uint32_t uid, gid;
 };

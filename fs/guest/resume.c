@@ -139,7 +139,6 @@ static int open_handle(struct op *r, struct arrival *a, const struct moved_handl
     const int flags = handover_flags(h->flags);
     struct volume_file *file = NULL;
     struct volume_attr attr;
-    uint64_t number = h->number;
     int rc = volume_file_import(r->volume, a->is.ino, flags, a->is.exported, &file);
 
     op_act_as(r, h->opener);
@@ -150,7 +149,7 @@ static int open_handle(struct op *r, struct arrival *a, const struct moved_handl
     if (rc == 0)
         rc = handover_may_reopen(r, &attr, flags);
     if (rc == 0)
-        return handle_add(r, a->is.ino, flags, file, &number);
+        return handover_add(r, a->is.ino, h->flags, file, h->number);
     volume_file_close(file);
     return rc;
 }

@@ -8,6 +8,16 @@
 
 #define ACCESS_ACL "system.posix_acl_access"
 
+static void return_all(void *cache, uint32_t node)
+{
+    struct relay_cache *c = cache;
+
+    pthread_mutex_lock(&c->lock);
+    c->epoch++;
+    walk_return_unused(c, node);
+    pthread_mutex_unlock(&c->lock);
+}
+
 struct relay_cache *relay_cache_create(struct relay_nodes *nodes)
 {
     struct relay_cache *c = g_new0(struct relay_cache, 1);
@@ -20,6 +30,8 @@ struct relay_cache *relay_cache_create(struct relay_nodes *nodes)
     c->listings = listings_create();
     c->batches = batches_create();
     walk_init(&c->walk);
+    nodes->leaving = return_all;
+    nodes->leaving_ctx = c;
     return c;
 }
 
@@ -27,6 +39,7 @@ void relay_cache_destroy(struct relay_cache *c)
 {
     if (!c)
         return;
+    c->nodes->leaving = NULL;
     batches_destroy(c->batches);
     listings_destroy(c->listings);
     streams_destroy(c->streams);
@@ -58,8 +71,14 @@ void relay_cache_return_unused(struct relay_cache *c)
     if (!relay_nodes_current(c->nodes)) /* the handles may be on their way to the next node */
         return;
     pthread_mutex_lock(&c->lock);
-    walk_return_unused(c);
+    walk_return_unused(c, 0);
     pthread_mutex_unlock(&c->lock);
+}
+
+void relay_cache_return_all(struct relay_cache *c)
+{
+    if (relay_nodes_current(c->nodes))
+        return_all(c, 0);
 }
 
 bool relay_cache_expire(struct relay_cache *c)

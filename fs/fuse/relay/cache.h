@@ -34,5 +34,7 @@ NODISCARD int relay_cache_ask(struct relay_cache *c, struct relay_ask *a, bool o
 uint64_t relay_cache_forget(struct relay_cache *c, uint64_t ino, uint64_t lookups);
 /* Tells the node of the lookups and handles that walks have left over. Call it periodically. */
 void relay_cache_return_unused(struct relay_cache *c);
+/* The same, but it first gives up its leases. It does so by itself before the mount leaves a node. */
+void relay_cache_return_all(struct relay_cache *c);
 /* Frees data that has been unused for long; true if there was any. Call it periodically; it sends no request. */
 bool relay_cache_expire(struct relay_cache *c);

@@ -89,7 +89,8 @@ NODISCARD int walk_readdir(struct cache_call *k);
 NODISCARD int walk_lookup(struct cache_call *k);
 /* Sees each other request that ends no leases. True: it has answered it. only_reads: as for relay_cache_ask. */
 bool walk_answer(struct cache_call *k, bool only_reads);
-void walk_return_unused(struct relay_cache *c); /* it releases the lock meanwhile */
+/* node: as for relay_nodes_tell. It releases the lock meanwhile. */
+void walk_return_unused(struct relay_cache *c, uint32_t node);
 
 struct batches *batches_create(void);
 void batches_destroy(struct batches *all);

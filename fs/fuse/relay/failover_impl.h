@@ -31,6 +31,9 @@ typedef void relay_stored_fn(void *ctx, uint64_t handle);
 /* The next node has taken over this handle with its locks. No request has been sent to it yet. */
 typedef void relay_resumed_fn(void *ctx, const struct guest_resumed *resumed);
 
+/* The mount is about to leave this node, and no request of a program is there. No lock is held. */
+typedef void relay_leaving_fn(void *ctx, uint32_t node);
+
 /* Whether the kernel has a handle that a failover might cost. relay_nodes.lock is held. */
 typedef bool relay_has_handles_fn(void *ctx);
 
@@ -76,6 +79,8 @@ struct relay_nodes {
     relay_stored_fn *stored;      /* or NULL, as is the next */
     relay_resumed_fn *resumed;
     void *stored_ctx; /* of those and has_handles */
+    relay_leaving_fn *leaving; /* or NULL */
+    void *leaving_ctx;
 };
 
 /* A request of our own, and its answer. */

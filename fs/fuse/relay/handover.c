@@ -262,6 +262,8 @@ bool relay_try_to_leave(struct relay_nodes *n, uint32_t node, enum relay_urgency
     n->searching = n->moves = true;
     bool quiet = await_quiet(n, node, urgency == LEAVE_STOPPING);
     pthread_mutex_unlock(&n->lock);
+    if (quiet && n->leaving)
+        n->leaving(n->leaving_ctx, node);
     int r = quiet ? say_farewell(n, node, urgency != LEAVE_GENTLY, &q) : -ERR_BUSY;
     pthread_mutex_lock(&n->lock);
     n->searching = false;

@@ -157,6 +157,7 @@ bool relay_drain(struct relay *r)
     pthread_mutex_lock(&r->lock);
     relay_send_forgets(r);
     pthread_mutex_unlock(&r->lock);
+    relay_cache_return_all(r->cache);
     return !fuse_session_exited(r->session) && relay_nodes_current(r->nodes);
 }
 

@@ -208,7 +208,7 @@ static int fetch(struct cache_call *k)
     return 0;
 }
 
-void walk_return_unused(struct relay_cache *c)
+void walk_return_unused(struct relay_cache *c, uint32_t node)
 {
     batches_expire(c);
     for (bool is_told = true; is_told;) {
@@ -216,7 +216,7 @@ void walk_return_unused(struct relay_cache *c)
         if (encode_returns(c, (struct guest_walk_in){0}, &request) == 0)
             return;
         pthread_mutex_unlock(&c->lock);
-        is_told = relay_nodes_tell(c->nodes, 0, GUEST_WALK, enc_view(&request));
+        is_told = relay_nodes_tell(c->nodes, node, GUEST_WALK, enc_view(&request));
         pthread_mutex_lock(&c->lock);
     }
 }
