@@ -26,6 +26,9 @@ bool volume_has_one_ref(struct volume *v, fs_ino ino);
 uint64_t volume_name_until(struct volume *v, fs_ino dir, const char *name, fs_ino ino,
                            uint64_t *ret_hash);
 
+/* While on, the calling thread's reads fail rather than recall another mount's delegation (txn.speculative). */
+void volume_thread_speculate(bool on);
+
 struct volume_data {
     uint64_t version; /* the newest data version that this mount has seen */
     uint64_t size;    /* with buffered writes */

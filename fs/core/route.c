@@ -9,6 +9,7 @@
 #include "cluster/base/progress.h"
 #include "cluster/base/proto/delegation.h"
 #include "cluster/client/eviction.h"
+#include "fs/coherence.h"
 #include "fs/saved/resume.h"
 
 /* A new range costs each busy delegation a request, so the first one is large enough for most work. */
@@ -110,8 +111,16 @@ bool volume_is_change(const struct msg_txn *m)
     return false;
 }
 
+static __thread bool thread_speculates;
+
+void volume_thread_speculate(bool on)
+{
+    thread_speculates = on;
+}
+
 int route_begin(struct volume *v, struct txn *t, bool pipelined)
 {
+    t->speculative |= thread_speculates && t->m.n_writes == 0;
     if (v->snapshot) {
         t->snapshot = v->snapshot;
         t->keep = t->leased = t->speculative = false;

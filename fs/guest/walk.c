@@ -4,7 +4,7 @@
  * same checks.
  *
  * A program waits for the first name. The others are the mount's guess, and of use only under a lease. So the reply
- * ends as soon as going on would use up much of that.
+ * ends as soon as going on would use up much of that, or would recall the delegation of a write-back mount.
  */
 #include <unistd.h>
 #include "cluster/base/clock.h"
@@ -192,6 +192,7 @@ static int answer_names(struct op *r, const char *const *names, unsigned n)
         return rc;
     const uint64_t until_ns = clock_boot_ns() + WORK_NS;
     const struct patience before = patience_begin(GUEST_LEASE_NS / MS_NS);
+    volume_thread_speculate(true);
     const bool has_directory =
         lease_count_spare(&r->guest->holder) > n &&
         lease_grant(&r->guest->holder, guest_generation(&r->head), r->ino, &w.directory) &&
@@ -202,6 +203,7 @@ static int answer_names(struct op *r, const char *const *names, unsigned n)
     w.room = may.contents;
     for (unsigned i = 1; goes_on && i < n && clock_boot_ns() < until_ns; i++)
         goes_on = answer_guess(&w, names[i]);
+    volume_thread_speculate(false);
     patience_end(before);
     return 0;
 }
