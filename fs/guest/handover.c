@@ -74,7 +74,8 @@ int handover_flags(uint32_t listed)
     return guest_flags_decode(listed) & VOLUME_OPEN_FLAGS & ~O_TRUNC;
 }
 
-int handover_add(struct op *r, fs_ino ino, uint32_t listed, struct volume_file *file, uint64_t number)
+int handover_add(struct op *r, fs_ino ino, uint32_t listed, struct volume_file *file,
+                 uint64_t number)
 {
     return listed & GUEST_IS_UNCLAIMED ? handle_add_ahead(r, ino, file, &number)
                                        : handle_add(r, ino, handover_flags(listed), file, &number);

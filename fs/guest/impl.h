@@ -368,7 +368,7 @@ struct handle {
     int error;        /* of that, or of a later request that was interrupted; 0 after a success */
     bool unreported;  /* the program may have got EINTR instead */
     uint64_t told_by; /* guests.lock, both: the FLUSH that has last told of a loss, or 0 */
-    uint64_t told_count; /* of the file's losses then */
+    uint64_t told_count;       /* of the file's losses then */
     _Atomic uint64_t ahead_ns; /* since when it awaits a claim or a request (guest_return); or 0 */
 };
 void handles_init(struct guest *g);

@@ -7,6 +7,7 @@
  */
 #include "fs/fuse/relay/batches.h"
 
+#include <sys/stat.h>
 #include "fs/schema/schema.h"
 
 #define BATCHES_MAX (RELAY_WALKS_BYTES / (GUEST_WALK_CONTENTS_MAX + FS_INODE_STRIPE))
@@ -19,8 +20,9 @@ struct batches {
     GQueue list;                  /* struct batch, oldest first */
     GHashTable *by_ino, *by_name; /* sets of struct batch_entry: the newest of each */
     GHashTable
-        *uncounted;  /* a set of the lookups that the kernel holds, and the node has not seen */
-    GArray *returns; /* struct guest_return */
+        *uncounted;   /* a set of the lookups that the kernel holds, and the node has not seen */
+    GArray *returns;  /* struct guest_return */
+    bool closes_link; /* one of them may close a file that has several links */
 };
 
 /* --- the table --- */
@@ -65,11 +67,13 @@ static void retire(struct batches *all, GList *link)
     for (unsigned i = 0; i < b->n; i++) {
         const struct batch_entry *e = &b->entries[i];
         const bool closes = e->handle == HANDLE_UNUSED || e->handle == HANDLE_RELEASED;
-        const struct guest_return one = {.nodeid = e->ino,
-                                         .handle = e->is.opened.fh,
-                                         .claims = (e->was_looked_up ? GUEST_CLAIMS_LOOKUP : 0) |
-                                                   (e->is.opened.fh && !closes ? GUEST_CLAIMS_HANDLE : 0)};
+        const struct guest_return one = {
+            .nodeid = e->ino,
+            .handle = e->is.opened.fh,
+            .claims = (e->was_looked_up ? GUEST_CLAIMS_LOOKUP : 0) |
+                      (e->is.opened.fh && !closes ? GUEST_CLAIMS_HANDLE : 0)};
         g_array_append_val(all->returns, one);
+        all->closes_link |= closes && S_ISREG(e->is.attr.mode) && e->is.attr.nlink > 1;
         unlist(all, e);
     }
     g_queue_delete_link(&all->list, link);
@@ -175,5 +179,11 @@ unsigned batches_take_returns(struct batches *all, struct enc *ret)
         return 0;
     enc_raw(ret, all->returns->data, n * sizeof(struct guest_return));
     g_array_remove_range(all->returns, 0, n);
+    all->closes_link &= all->returns->len > 0;
     return n;
+}
+
+bool batches_close_link(const struct batches *all)
+{
+    return all->closes_link;
 }

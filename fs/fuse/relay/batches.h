@@ -46,3 +46,5 @@ struct batch_entry *batches_find_name(const struct relay_cache *c, uint64_t pare
 void batches_count_lookup(struct batches *all, struct batch_entry *e);
 /* Appends the guest_returns for one message, and returns their number. */
 unsigned batches_take_returns(struct batches *all, struct enc *ret);
+/* Whether those that are pending close a file that has several links. */
+bool batches_close_link(const struct batches *all);

@@ -260,10 +260,13 @@ static void drop_removed_name(const struct cache_call *k)
 static int serve_change(struct cache_call *k)
 {
     struct relay_cache *c = k->cache;
+    const uint32_t opcode = k->head.opcode;
 
     drop_removed_name(k);
     c->epoch++;
     c->changes++;
+    if (opcode == FUSE_UNLINK || opcode == FUSE_RENAME || opcode == FUSE_RENAME2)
+        walk_before_removal(c);
     const int r = cache_pass(k);
     c->changes--;
     return r;

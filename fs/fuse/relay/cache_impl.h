@@ -91,6 +91,7 @@ NODISCARD int walk_lookup(struct cache_call *k);
 bool walk_answer(struct cache_call *k, bool only_reads);
 /* node: as for relay_nodes_tell. It releases the lock meanwhile. */
 void walk_return_unused(struct relay_cache *c, uint32_t node);
+void walk_before_removal(struct relay_cache *c); /* of a name; it may release the lock, too */
 
 struct batches *batches_create(void);
 void batches_destroy(struct batches *all);

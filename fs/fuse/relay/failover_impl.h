@@ -78,7 +78,7 @@ struct relay_nodes {
     unsigned left_behind;         /* those of open_files that have not moved */
     relay_stored_fn *stored;      /* or NULL, as is the next */
     relay_resumed_fn *resumed;
-    void *stored_ctx; /* of those and has_handles */
+    void *stored_ctx;          /* of those and has_handles */
     relay_leaving_fn *leaving; /* or NULL */
     void *leaving_ctx;
 };

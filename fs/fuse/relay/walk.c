@@ -221,6 +221,17 @@ void walk_return_unused(struct relay_cache *c, uint32_t node)
     }
 }
 
+/* The node would search the tree for another link of a file that it takes for open (fs/guest/links.c). */
+void walk_before_removal(struct relay_cache *c)
+{
+    batches_expire(c);
+    if (!batches_close_link(c->batches))
+        return;
+    pthread_mutex_unlock(&c->lock);
+    relay_cache_return_unused(c);
+    pthread_mutex_lock(&c->lock);
+}
+
 /* --- requests --- */
 
 static bool is_for_caller(const struct cache_call *k, const struct batch_entry *e)
