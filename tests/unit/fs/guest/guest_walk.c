@@ -3,146 +3,10 @@
 #include <stdio.h>
 #include "cluster/base/rng.h"
 #include "fs/fuse/relay/listings.h"
-#include "fs/guest/impl.h"
-#include "tests/unit/fs/guest/failover_t.h"
-#include "tests/unit/fs/guest/lease_clock.h"
+#include "tests/unit/fs/guest/walk_t.h"
 
-#define FILES      200
 #define ANN        1000
 #define ACCESS_ACL "system.posix_acl_access"
-
-static struct volume *elsewhere;
-static fs_ino dir;    /* /home/d; each of its files holds its own name */
-static GStrv listed;  /* their names, in the order of the last listing */
-static fs_ino second; /* the file of listed[1] */
-static uint64_t aged_ns;
-
-/* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's names */
-uint64_t __real_clock_wall_ns(void);
-uint64_t __wrap_clock_wall_ns(void);
-
-uint64_t __wrap_clock_wall_ns(void)
-{
-    return __real_clock_wall_ns() + aged_ns;
-}
-/* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
-
-static void age_files(void)
-{
-    aged_ns += 10000 * MS;
-}
-
-static void write_elsewhere(fs_ino ino, const char *text)
-{
-    struct volume_file *to = open_file(elsewhere, ino, O_WRONLY | O_TRUNC);
-
-    put(to, text, 0);
-    T_OK(volume_flush(to));
-    volume_file_close(to);
-}
-
-static void chmod_elsewhere(fs_ino ino, uint32_t mode)
-{
-    struct volume_attr now;
-
-    T_OK(volume_setattr(elsewhere, ino, &root, VOLUME_MODE, &(struct volume_attr){.mode = mode},
-                        &now));
-}
-
-static void list(void)
-{
-    g_strfreev(listed);
-    listed = g_strsplit(k_list(&program, dir) + strlen(". .. "), " ", -1);
-}
-
-static int set_up_directory(void **state)
-{
-    (void)set_up(state);
-    T_OK(k_release(&program, f, fh));
-    elsewhere = observer.m.v;
-    dir = make_dir(elsewhere, observer.home, "d");
-    for (unsigned i = 0; i < FILES; i++) {
-        g_autofree char *name = g_strdup_printf("f%u", i);
-        write_elsewhere(make_file(elsewhere, dir, name), name);
-    }
-    age_files();
-    assert_int_equal(k_lookup(&program, TOP, "d"), dir);
-    list();
-    second = find(elsewhere, dir, listed[1]);
-    (void)take_slept_ns();
-    return 0;
-}
-
-static int tear_down_directory(void **state)
-{
-    g_strfreev(TAKE(listed));
-    return tear_down(state);
-}
-
-#define WALK(name) TEST_WITH(name, set_up_directory, tear_down_directory)
-
-static struct fuse_attr stat_of(const char *name)
-{
-    struct fuse_attr attr;
-
-    T_OK(k_getattr(&program, (uint64_t)T_COUNT(k_lookup(&program, dir, name)), &attr));
-    return attr;
-}
-
-static void assert_holds(const char *name, const char *text)
-{
-    const fs_ino ino = stat_of(name).ino;
-    uint64_t handle;
-
-    T_OK(k_open(&program, ino, O_RDONLY, &handle));
-    assert_string_equal(k_read(&program, ino, handle), text);
-    T_OK(k_flush(&program, ino, handle, 1));
-    T_OK(k_release(&program, ino, handle));
-}
-
-static void stat_file(const char *name)
-{
-    assert_int_equal(stat_of(name).size, strlen(name));
-}
-
-static void read_file(const char *name)
-{
-    assert_holds(name, name);
-}
-
-static uint64_t messages_of_walk(void (*visit)(const char *name))
-{
-    const uint64_t before = messages;
-
-    for (unsigned i = 0; listed[i]; i++)
-        visit(listed[i]);
-    return messages - before;
-}
-
-/* Afterwards the mount has the entry, a handle and the contents of `second`. */
-static void fetch_second(void)
-{
-    read_file(listed[0]);
-    read_file(listed[2]);
-    pass_time(LEASE_HOLD_NS);
-    list();
-    read_file(listed[0]);
-    const uint64_t before = messages;
-    stat_file(listed[1]);
-    assert_int_equal(messages, before);
-    assert_true(inode_is_open(servers[1].guests->mounts->pdata[0], second));
-}
-
-static unsigned handles_on_node(void)
-{
-    return servers[1].guests->handles;
-}
-
-static void return_unused(void)
-{
-    pass_time(LEASE_HOLD_NS);
-    relay_cache_return_unused(relay_cache);
-}
 
 /* --- what it saves --- */
 
@@ -445,17 +309,6 @@ WALK(and_forgets_what_the_kernel_has_never_seen_or_has_forgotten)
     assert_int_equal(g_hash_table_size(g->inodes), before + 1);
 }
 
-static void tick_in_a_minute(void)
-{
-    struct guest *g = servers[1].guests->mounts->pdata[0];
-    const uint64_t then_ns = clock_mono_ns() + GUEST_SILENCE_MS * MS;
-    const uint64_t poll[] = {GUEST_BY_OTHERS, second};
-
-    T_OK(ASK(&program, GUEST_STAMPS, TOP, &poll, NULL));
-    g->heard_ns = then_ns;
-    guests_tick(servers[1].guests, then_ns);
-}
-
 WALK(after_a_crash_of_the_mount_it_keeps_only_the_handles_that_are_polled)
 {
     uint64_t handle;
@@ -464,8 +317,57 @@ WALK(after_a_crash_of_the_mount_it_keeps_only_the_handles_that_are_polled)
     T_OK(k_open(&program, second, O_RDONLY, &handle));
     restart_process();
     assert_true(handles_on_node() > 1);
-    tick_in_a_minute();
+    poll_second_for_a_minute();
     assert_int_equal(handles_on_node(), 1);
+}
+
+WALK(such_a_file_can_still_be_read_although_it_is_unlinked)
+{
+    uint64_t handle;
+
+    fetch_second();
+    T_OK(k_open(&program, second, O_RDONLY, &handle));
+    restart_process();
+    T_OK(volume_unlink(elsewhere, dir, listed[1], &root));
+    poll_second_for_a_minute();
+    assert_string_equal(k_read(&program, second, handle), listed[1]);
+}
+
+WALK(a_directory_that_stays_open_can_be_listed_after_a_chmod)
+{
+    uint64_t offset = 0;
+
+    make_subdirectories();
+    program.rights.one_user = true;
+    program.rights.uid = program.rights.gid = ANN;
+    const fs_ino ino = fetch_listing(listed[1]);
+    T_OK(k_open(&program, ino, O_DIRECTORY, &handle_of_listing));
+    return_unused();
+    tick_in_a_minute();
+    chmod_elsewhere(ino, 0700);
+    assert_true(read_listing(ino, &offset) > 0);
+}
+
+static bool was_open_at_unlink;
+
+static int watch_unlink(uint32_t node, uint32_t opcode)
+{
+    if (opcode == FUSE_UNLINK)
+        was_open_at_unlink = inode_is_open(servers[node].guests->mounts->pdata[0], second);
+    return 0;
+}
+
+WALK(the_node_does_not_take_a_closed_hard_link_for_open_when_it_is_removed)
+{
+    struct volume_attr now;
+
+    T_OK(volume_link(elsewhere, second, observer.bob_ino, "link", &root, &now));
+    age_files();
+    fetch_second();
+    read_file(listed[1]);
+    intercept = watch_unlink;
+    T_OK(ask(&program, FUSE_UNLINK, dir, NULL, 0, (struct texts){listed[1]}));
+    assert_false(was_open_at_unlink);
 }
 
 WALK(a_mount_with_many_open_files_gets_none_ahead)
@@ -477,6 +379,93 @@ WALK(a_mount_with_many_open_files_gets_none_ahead)
     for (unsigned i = 0; i < FILES / 2; i++)
         read_file(listed[i]);
     assert_int_equal(handles_on_node(), HANDLES_MAX / 2);
+}
+
+/* --- lookups that the mount fails to return --- */
+
+static bool node_keeps(fs_ino ino)
+{
+    return g_hash_table_contains(mount_on_node()->inodes, &ino);
+}
+
+WALK(after_a_crash_of_the_mount_the_node_lets_go_of_its_guesses)
+{
+    stat_file(listed[0]);
+    restart_process();
+    stat_file(listed[0]);
+    assert_true(node_keeps(second));
+    tick_in_a_minute();
+    assert_false(node_keeps(second));
+}
+
+static int lose_walk(uint32_t node UNUSED, uint32_t opcode)
+{
+    return opcode == GUEST_WALK ? -ERR_IO : 0;
+}
+
+WALK(so_it_does_after_a_lost_return_once_the_kernel_has_forgotten_its_own_lookup)
+{
+    stat_file(listed[0]);
+    intercept = lose_walk;
+    return_unused();
+    intercept = NULL;
+    stat_file(listed[1]);
+    return_unused();
+    tick_in_a_minute();
+    assert_true(node_keeps(second));
+    inode_forget(mount_on_node(), second, 1);
+    assert_false(node_keeps(second));
+}
+
+/* As for a descriptor with O_PATH, which the node never hears of. */
+WALK(a_guess_that_the_kernel_has_got_outlasts_its_name)
+{
+    struct fuse_attr attr;
+
+    stat_file(listed[0]);
+    stat_file(listed[1]);
+    return_unused();
+    T_OK(volume_unlink(elsewhere, dir, listed[1], &root));
+    tick_in_a_minute();
+    T_OK(k_getattr(&program, second, &attr));
+    assert_int_equal(attr.nlink, 0);
+}
+
+/* --- a planned move --- */
+
+static int stop_first_node(uint32_t node, uint32_t opcode)
+{
+    return node == 1 && opcode == FUSE_GETATTR ? -ERR_STOPPED : 0;
+}
+
+static struct guests *move(void)
+{
+    intercept = stop_first_node;
+    assert_true(relay_try_to_leave(nodes, 1, LEAVE_STOPPING));
+    return mount_on_node()->all;
+}
+
+WALK(only_the_handles_that_programs_have_move)
+{
+    uint64_t handle;
+
+    fetch_second();
+    T_OK(k_open(&program, second, O_RDONLY, &handle));
+    assert_true(handles_on_node() > 1);
+    assert_int_equal(move()->handles, 1);
+    tick_in_a_minute();
+    assert_string_equal(k_read(&program, second, handle), listed[1]);
+}
+
+WALK(the_next_node_closes_those_that_the_mount_has_lost)
+{
+    fetch_second();
+    restart_process();
+    stat_file(listed[0]);
+    const struct guests *next = move();
+    assert_true(next->handles > 0);
+    tick_in_a_minute();
+    assert_int_equal(next->handles, 0);
 }
 
 /* --- what it costs others --- */
@@ -497,6 +486,49 @@ WALK(nor_does_one_that_has_just_changed)
     (void)messages_of_walk(stat_file);
     chmod_elsewhere(second, 0644);
     assert_int_equal(take_slept_ns(), 0);
+}
+
+WALK(nor_one_that_has_changed_by_a_clock_that_is_ahead)
+{
+    chmod_elsewhere(second, 0600);
+    behind_ns = 5000 * MS;
+    (void)messages_of_walk(stat_file);
+    behind_ns = 0;
+    chmod_elsewhere(second, 0644);
+    assert_int_equal(take_slept_ns(), 0);
+}
+
+WALK(a_poller_that_lists_delays_the_writer_of_a_file_once_a_minute)
+{
+    const uint64_t period_ns = LEASE_PAUSE_NS + LEASE_HOLD_NS;
+
+    for (uint64_t ns = 0; ns + period_ns < LEASE_BAR_NS; ns += period_ns) {
+        age_files();
+        list();
+        stat_file(listed[0]);
+        stat_file(listed[1]);
+        write_elsewhere(second, listed[1]);
+        pass_time(period_ns);
+    }
+    assert_int_equal(take_slept_ns(), LEASE_HOLD_NS);
+}
+
+WALK(a_guess_recalls_no_delegation)
+{
+    const struct guest_walk_in in = {.directories = 2};
+
+    mounts_writeback = WRITEBACK_ALL;
+    struct mount builder = mount_on(observer.cluster);
+    mounts_writeback = WRITEBACK_NONE;
+    const fs_ino build = make_dir(elsewhere, dir, "build");
+    (void)make_file(builder.v, build, "object");
+    age_files();
+    const unsigned before = fake_delegations(observer.cluster, false);
+    assert_true(before > 0);
+    T_OK(ASK(&program, GUEST_WALK, dir, &in, listed[0], "build"));
+    const unsigned after = fake_delegations(observer.cluster, false);
+    mount_end(&builder);
+    assert_int_equal(after, before);
 }
 
 WALK(a_writer_of_all_files_waits_for_one_lease)
