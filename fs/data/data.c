@@ -14,8 +14,7 @@ struct piece {
 
 /* A full write buffer goes out at once, so that a flush waits for the network only once. It may begin
  * inside a request and cross a stripe. */
-#define PIPELINE_MAX (EXTENTS_MAX / WRITE_BLOCKS_MIN + 2)
-#define RANGES_MAX   26 /* that are surveyed or cloned at a time */
+#define PIPELINE_MAX (EXTENTS_MAX / BLOCKS_PER_TXN + 2)
 
 /* Requests in the order they were started. */
 struct pipeline {
@@ -377,7 +376,7 @@ int survey_ranges(struct volume *v, fs_ino content_id, const GArray *ranges, uns
                   GArray *ret)
 {
     struct survey s = {ranges, ret};
-    struct pipeline q = pipeline_of(v, RANGES_MAX, take_survey, &s);
+    struct pipeline q = pipeline_of(v, PIPELINE_MAX, take_survey, &s);
     int rc = 0;
     for (unsigned i = 0; i < ranges->len && rc == 0; i++) {
         const struct block_range *r = &g_array_index(ranges, struct block_range, i);
@@ -444,7 +443,7 @@ int data_clone(struct volume *v, fs_ino content_id, fs_ino source, uint64_t snap
     struct cloning c = {.ranges = ranges};
     int rc = 0;
     for (bool more = true; more && rc == 0;) { /* a request may do only a part of its range */
-        struct pipeline q = pipeline_of(v, RANGES_MAX, take_cloned, &c);
+        struct pipeline q = pipeline_of(v, PIPELINE_MAX, take_cloned, &c);
         more = false;
         for (unsigned i = 0; i < ranges->len && rc == 0; i++) {
             const struct block_range *r = &g_array_index(ranges, struct block_range, i);

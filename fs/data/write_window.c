@@ -7,20 +7,14 @@
 #define WINDOW_FIRST MIB(12)
 #define WINDOW_MOST  MIB(256)
 /* The requests in flight must keep the links busy while their thread stores the size of a buffer. */
-#define DELAY_NS UINT64_C(300000000)
-#define REQUESTS 24 /* that a window is cut into */
-/* A node passes a request on only when it has all of it. So each node of a chain lags by one request, and the writer
- * waits for as long when that node leads the next stripe. */
-#define REQUEST_NS UINT64_C(10000000)
-#define STREAM_BYTES                                                                               \
-    MIB(2) /* with less in flight, a request's time shows the latency, not the rate */
-#define SMOOTHING 8
+#define DELAY_NS   UINT64_C(300000000)
+#define REQUESTS   24 /* that a window is cut into */
+#define BLOCKS_MIN 4  /* the nodes would write a smaller request to their disks twice */
 
 struct write_window {
     pthread_mutex_t lock;
     struct delay_window window;
     unsigned files;
-    uint64_t request_bytes; /* that a stream stores in REQUEST_NS; a moving average */
 };
 
 struct write_window *write_window_create(void)
@@ -29,7 +23,6 @@ struct write_window *write_window_create(void)
     *w = (struct write_window){
         .lock = PTHREAD_MUTEX_INITIALIZER,
         .window = {.size = WINDOW_FIRST, .most = WINDOW_MOST, .target_ns = DELAY_NS},
-        .request_bytes = BLOCKS_PER_TXN * FS_BLOCK,
     };
     return w;
 }
@@ -65,16 +58,9 @@ bool write_window_is_open(struct write_window *w, uint64_t in_flight)
 unsigned write_window_blocks(struct write_window *w)
 {
     pthread_mutex_lock(&w->lock);
-    const uint64_t bytes = MIN(w->window.size / REQUESTS, w->request_bytes + FS_BLOCK / 2);
+    const uint64_t blocks = w->window.size / REQUESTS / FS_BLOCK;
     pthread_mutex_unlock(&w->lock);
-    return (unsigned)CLAMP(bytes / FS_BLOCK, WRITE_BLOCKS_MIN, BLOCKS_PER_TXN);
-}
-
-/* By Little's law, the rate is what was in flight, divided by the time that it took. */
-static void note_rate(struct write_window *w, uint64_t in_flight, uint64_t took_ns)
-{
-    const uint64_t bytes = MIN(in_flight * REQUEST_NS / MAX(took_ns, 1), STREAM_BYTES);
-    w->request_bytes = (w->request_bytes * (SMOOTHING - 1) + bytes) / SMOOTHING;
+    return (unsigned)CLAMP(blocks, BLOCKS_MIN, BLOCKS_PER_TXN);
 }
 
 void write_window_stored(struct write_window *w, uint64_t bytes, uint64_t in_flight,
@@ -83,10 +69,7 @@ void write_window_stored(struct write_window *w, uint64_t bytes, uint64_t in_fli
     if (bytes < FS_BLOCK) /* it has passed the leader's queue */
         return;
     pthread_mutex_lock(&w->lock);
-    const uint64_t now_ns = clock_mono_ns();
-    delay_window_sample(&w->window, bytes, in_flight * w->files, sent_ns, now_ns);
-    if (in_flight >= STREAM_BYTES)
-        note_rate(w, in_flight * w->files, now_ns - sent_ns);
+    delay_window_sample(&w->window, bytes, in_flight * w->files, sent_ns, clock_mono_ns());
     if (in_flight == bytes)
         delay_window_raise_floor(&w->window);
     pthread_mutex_unlock(&w->lock);

@@ -11,8 +11,6 @@
 
 #include <stdint.h>
 
-#define WRITE_BLOCKS_MIN 4 /* the nodes would write a smaller request to their disks twice */
-
 struct write_window *write_window_create(void);
 void write_window_destroy(struct write_window *w);
 
@@ -21,8 +19,7 @@ void write_window_enter(struct write_window *w);
 void write_window_leave(struct write_window *w);
 
 bool write_window_is_open(struct write_window *w, uint64_t in_flight); /* true if that is 0 */
-/* The size of the next request. Slow links get small ones: other requests wait behind them, and so does each node
- * of a chain. */
+/* The size of the next request. Slow links get small ones, because other requests wait behind them. */
 unsigned write_window_blocks(struct write_window *w);
 /* A request has been stored. in_flight: when it was sent, with itself. */
 void write_window_stored(struct write_window *w, uint64_t bytes, uint64_t in_flight,
