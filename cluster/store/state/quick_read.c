@@ -26,7 +26,7 @@ ssize_t quick_read(struct quick_reader *r, int fd, void *p, size_t n, uint64_t o
     if (try_read(&a))
         return a.got;
     const uint64_t began_ns = clock_mono_ns();
-    const bool is_worth_it = n <= QUICK_READ_BYTES && began_ns - r->missed_ns >= r->took_ns;
+    const bool is_worth_it = n <= QUICK_READ_BYTES && began_ns - r->missed_ns >= 2 * r->took_ns;
     const bool came = is_worth_it && busy_poll_take(&r->polling) &&
                       busy_poll_retry(&r->polling, try_read, &a, QUICK_READ_NS);
     r->missed_ns = clock_mono_ns();

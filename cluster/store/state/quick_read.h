@@ -4,10 +4,10 @@
  *
  * A read that must not wait and misses the page cache still starts the disk. Flash has a small read ready sooner than
  * another thread could take it over and hand it back. So the read is repeated for up to QUICK_READ_NS, as long as that
- * usually succeeds (cluster/base/net/busy_poll.h). A disk that hangs holds the caller no longer.
+ * usually succeeds (cluster/base/net/busy_poll.h). A disk that hangs holds the caller for at most that long.
  *
- * A thread that spins starts no other reads. So it does not spin while its misses follow each other faster than the disk
- * answers: the disk is then better used with many reads at a time.
+ * A thread that spins starts no other reads. So it does not spin for more than a third of its time, as when misses
+ * follow each other closely. The disk is then better used with many reads at a time.
  */
 #pragma once
 
