@@ -78,15 +78,15 @@ TEST(a_slow_disk_costs_at_most_three_percent_of_the_time)
     assert_true(repeats * US * 100 <= 3 * (now_ns - began_ns));
 }
 
-TEST(misses_that_come_faster_than_the_disk_answers_are_not_repeated)
+TEST(misses_that_follow_each_other_closely_are_not_repeated)
 {
     struct quick_reader r = {0};
     assert_true(reads(&r, 0, KIB(4), FLASH));
     for (unsigned i = 0; i < 100; i++) {
-        assert_false(reads(&r, FLASH / 2, KIB(4), FLASH));
+        assert_false(reads(&r, FLASH, KIB(4), FLASH));
         assert_int_equal(calls, 1);
     }
-    assert_true(reads(&r, FLASH, KIB(4), FLASH));
+    assert_true(reads(&r, 2 * FLASH, KIB(4), FLASH));
 }
 
 TEST(an_error_ends_the_read_at_once)
