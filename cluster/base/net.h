@@ -84,6 +84,8 @@ struct net_ops {
     struct net_backlog (*backlog)(const struct net_conn *c);
     /* Of the interface that c uses; 0 if that is not known. Costs system calls. May be NULL. */
     struct net_traffic (*traffic)(struct net_conn *c);
+    /* Sends at most so many bytes a second from now on; 0: no limit. Costs a system call. May be NULL. */
+    void (*limit_rate)(struct net_conn *c, uint32_t rate);
     void (*close)(struct net_conn *c); /* on_close follows later with -ERR_CANCELED */
 
     /* For detours (detour.h). A net without them leaves all three NULL. */

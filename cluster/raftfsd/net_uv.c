@@ -267,6 +267,13 @@ static void uv_close_conn(struct net_conn *conn)
     conn_die(c, -ERR_CANCELED);
 }
 
+/* Best effort: the connection works without. */
+static void uv_limit_rate(struct net_conn *nc, uint32_t rate)
+{
+    const uint32_t most = rate > 0 ? rate : UINT32_MAX;
+    (void)setsockopt(uv_conn_of(nc)->fd, SOL_SOCKET, SO_MAX_PACING_RATE, &most, sizeof(most));
+}
+
 static const struct net_ops uv_net_ops = {
     .dial = dial_start,
     .send = stream_send,
@@ -274,6 +281,7 @@ static const struct net_ops uv_net_ops = {
     .queued = stream_queued,
     .backlog = stream_backlog,
     .traffic = stream_traffic,
+    .limit_rate = uv_limit_rate,
     .close = uv_close_conn,
     .stalled = detour_stalled,
     .dial_via = detour_dial,

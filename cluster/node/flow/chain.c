@@ -50,7 +50,7 @@ struct chain {
     uint64_t crowded_until;
 
     struct meter meter;
-    uint64_t measured_ns; /* the last call of measure_direct */
+    uint64_t measured_ns;                    /* the last call of measure_direct */
     uint64_t direct_rate, direct_rate_until; /* bytes a tick on each link, without the chain */
     uint64_t paused_until;
     unsigned pauses; /* in a row */

@@ -7,6 +7,9 @@
 #define REDIAL_MS    1000
 #define NEAR_US      (TICK_MS * 1000 / 4) /* a round trip that cannot explain a tick's wait */
 
+#define PACED_BYTES MIB(1)
+#define PACED_RATE  MIB(8) /* a second: more than small writes need, and a part of any fast link */
+
 static void measure(struct node *n, struct congestion *c, const struct conn *link)
 {
     const struct net_backlog before = c->backlog;
@@ -23,6 +26,27 @@ static void measure(struct node *n, struct congestion *c, const struct conn *lin
     if (has_waited)
         c->congested_until = n->now + TICKS(CONGESTED_MS);
     c->is_busy = c->is_full || (has_waited && c->backlog.round_trip_us < NEAR_US);
+}
+
+static bool others_are_fit(const struct node *n, const struct peer *p)
+{
+    for (unsigned i = 0; i < n->n_peers; i++)
+        if (n->peers[i] != p && (!n->peers[i]->link || report_latest(n->peers[i])->slow_parts))
+            return false;
+    return n->n_peers > 1;
+}
+
+/* After each retransmission time-out, TCP sends all that has piled up at once. That fills this machine's link, and holds
+ * up the small appends that commits wait for. But a larger backlog is a stream, which must not fall behind. And while
+ * another member is missing or slow, commits may wait for this one. */
+static void pace_lossy_link(struct node *n, struct peer *p)
+{
+    struct congestion *c = &p->congestion;
+    const bool paces = (report_latest(p)->slow_parts >> LOSSY_LINK & 1) &&
+                       c->backlog.unacked < PACED_BYTES && others_are_fit(n, p);
+    if (paces != c->is_paced && n->env.net->ops->limit_rate && p->link->net && !p->link->closing)
+        n->env.net->ops->limit_rate(p->link->net, paces ? PACED_RATE : 0);
+    c->is_paced = paces;
 }
 
 static bool wants_control(const struct node *n, const struct peer *p)
@@ -53,8 +77,10 @@ void congestion_tick(struct node *n, struct peer *p)
         check_control(n, p, link != c->link);
     if (link != c->link)
         *c = (struct congestion){.link = link};
-    if (p->link)
+    if (p->link) {
         measure(n, c, p->link);
+        pace_lossy_link(n, p);
+    }
     if (c->control || n->now < c->dial_at || !wants_control(n, p))
         return;
     const struct conn *control = conn_dial(n, p, HELLO_BULK);

@@ -9,6 +9,8 @@
  *
  * It is not used while the link delivers nothing, or is a detour. Heartbeats would else protect a leader
  * that cannot replicate. It ends with the link. A link with little traffic costs no system call.
+ *
+ * A small backlog for a member that is known to lose packets leaves at a limited rate, while no commit needs it.
  */
 #pragma once
 
@@ -23,9 +25,10 @@ struct congestion {
     bool is_busy;       /* that, or they waited in a queue below TCP, which fills sooner */
     uint64_t delivered; /* bytes that were acknowledged in that tick */
 
-    uint64_t link, control;                      /* tokens; 0: none */
-    struct net_backlog backlog;                  /* at the last look */
-    uint64_t sent;                               /* conn.sent, then */
+    uint64_t link, control;     /* tokens; 0: none */
+    struct net_backlog backlog; /* at the last look */
+    uint64_t sent;              /* conn.sent, then */
+    bool is_paced;
     uint64_t moved_at, congested_until, dial_at; /* ticks */
 };
 

@@ -123,14 +123,22 @@ static void test_close(struct net_conn *nc)
 static struct net_backlog test_backlog(const struct net_conn *nc)
 {
     const struct cluster *c = ((const struct test_conn *)nc)->cluster;
-    return (struct net_backlog){.received = c->now * c->received_per_tick,
+    return (struct net_backlog){.unacked = c->unacked,
+                                .received = c->now * c->received_per_tick,
                                 .round_trip_us = c->round_trip_us};
+}
+
+static void test_limit_rate(struct net_conn *nc, uint32_t rate)
+{
+    const struct test_conn *tc = (const struct test_conn *)nc;
+    tc->cluster->rate_limits[tc->owner][tc->far] = rate;
 }
 
 static const struct net_ops net_ops = {.dial = test_dial,
                                        .send = test_send,
                                        .queued = test_queued,
                                        .backlog = test_backlog,
+                                       .limit_rate = test_limit_rate,
                                        .close = test_close};
 
 static void to_client(struct test_client *k, const struct event *e)

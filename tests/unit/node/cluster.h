@@ -79,6 +79,8 @@ struct cluster {
     void *watch_ctx;
     uint64_t received_per_tick; /* bytes, as each connection's backlog tells */
     uint32_t round_trip_us;     /* likewise */
+    size_t unacked;             /* likewise */
+    uint32_t rate_limits[9][9]; /* that a node has set, to another */
     uint64_t now, last_nonce;
     struct arena arena; /* answers live as long as the cluster */
 };

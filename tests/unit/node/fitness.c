@@ -186,6 +186,37 @@ TEST(a_leader_withholds_no_entries_while_a_voter_has_a_lossy_link)
     cluster_destroy(s->c);
 }
 
+TEST(only_a_lossy_link_gets_a_limit_on_its_rate)
+{
+    struct scene *s = three();
+    slow_down(s, s->a, LOSSY_LINK);
+    assert_true(s->c->rate_limits[s->leader][s->a] > 0);
+    assert_int_equal(s->c->rate_limits[s->leader][s->b], 0);
+    cluster_destroy(s->c);
+}
+
+TEST(the_death_of_the_other_follower_lifts_the_limit_of_a_lossy_link)
+{
+    struct scene *s = three();
+    slow_down(s, s->a, LOSSY_LINK);
+    cluster_kill(s->c, s->b);
+    EVENTUALLY(s->c, s->c->rate_limits[s->leader][s->a] == 0);
+    cluster_destroy(s->c);
+}
+
+TEST(a_large_backlog_lifts_the_limit_of_a_lossy_link)
+{
+    struct scene *s = three();
+    slow_down(s, s->a, LOSSY_LINK);
+    cluster_run(s->c, A_WHILE);
+    const uint32_t *limit = &s->c->rate_limits[cluster_leader(s->c)][s->a];
+    assert_true(*limit > 0);
+    s->c->unacked = MIB(2);
+    write_keys(s, 100);
+    EVENTUALLY(s->c, *limit == 0);
+    cluster_destroy(s->c);
+}
+
 TEST(no_large_batch_enters_the_log_while_the_successor_of_a_slow_leader_catches_up)
 {
     static const uint8_t batch[KIB(100)];
