@@ -142,8 +142,6 @@ void vnode_overlay_pending_attrs(const struct vnode *vn, const struct inode *sto
  * *values. A transaction that applies it must compare n's head and times. */
 struct setattr pending_attrs_resolve(const struct pending_attrs *p, const struct inode *n,
                                      const struct setattr *later, struct volume_attr *values);
-/* Whether a change by another mount has overtaken p, so that its buffer must be given up. */
-bool pending_attrs_conflict(const struct pending_attrs *p, const struct inode *n);
 void txn_same_times(struct txn *t, const struct inode *n); /* compares n's atime, mtime and ctime */
 
 /* --- data.c --- */

@@ -184,8 +184,6 @@ static int state_after(const struct txn *t, uint64_t end, uint64_t reach, struct
 static int finish_flush(struct vnode *vn, struct inode *n, const struct buffer *b, uint64_t below,
                         enum guard guard, struct block_count *y)
 {
-    if (pending_attrs_conflict(&b->attrs, n))
-        return -EIO;
     struct txn t CLEANUP(txn_finish) = {0};
     struct bytes key = KEY(key_inode(n->ino));
     uint64_t end = buffer_end(b), reach = reach_after(vn, n, &vn->flushing);

@@ -9,7 +9,7 @@
  * - On this mount, each change first calls data_store_pending_attrs. So at most one file has any.
  * - Another mount's change of the file recalls it, and waits for the flush (append_order.c).
  *
- * A recall does not reach a mount that is cut off. So the flush also checks whether the row has changed.
+ * A recall does not reach a mount that is cut off. So the flush also leaves out the fields that have changed.
  *
  * The changes share the fate of the data. So whatever stores that, or reports its loss, does the same for them.
  */
@@ -71,13 +71,6 @@ struct setattr pending_attrs_resolve(const struct pending_attrs *p, const struct
     return s;
 }
 
-/* The other change may have been a chown to the stored owner, so the buffered one must not follow it. Nor may the data
- * be stored without it: a mode that was meant for the new owners, even setuid, would apply to the old ones. */
-bool pending_attrs_conflict(const struct pending_attrs *p, const struct inode *n)
-{
-    return n->ctime != p->base_ctime && (due_fields(p, n) & OWNERS);
-}
-
 void txn_same_times(struct txn *t, const struct inode *n)
 {
     static_assert(INODE_MTIME == INODE_ATIME + 8 && INODE_CTIME == INODE_ATIME + 16,
@@ -120,7 +113,8 @@ int data_store_pending_attrs(struct volume *v, fs_ino changed)
     if (!ino)
         return 0;
     const uint64_t began_ns = clock_mono_ns();
-    const int rc = inode_flush(v, ino, FLUSH_SYNC);
+    /* A group that is down must not stop the changes of all others. */
+    const int rc = inode_flush(v, ino, ino == changed ? FLUSH_SYNC : FLUSH_STAT);
     const uint64_t now_ns = clock_mono_ns();
     if (ino != changed)
         v->data->joins_from_ns = now_ns + PAUSE_FACTOR * MIN(now_ns - began_ns, OUTAGE_NS);

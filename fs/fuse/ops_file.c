@@ -346,8 +346,9 @@ static void op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 
 static void release(struct request *r, struct handle *h, fuse_ino_t ino)
 {
-    const int err = lock_owners_is_empty(r->d->lock_owners) ? 0 : request_keep_order(r, false);
-    if (err == 0 && barrier_wait(&r->barrier, r) == 0) /* else the mount ends, and its locks with it */
+    if (!lock_owners_is_empty(r->d->lock_owners)) /* the locks must go even if that is interrupted */
+        (void)!data_store_pending_attrs(r->d->volume, ino);
+    if (barrier_wait(&r->barrier, r) == 0) /* else the mount ends, and its locks with it */
         lock_owners_release(r->d->lock_owners, h->record->number, locks_release, r->d->volume);
     if (h->checked_earlier) {
         h->spec.overlay->ops->settled_again(h->spec.overlay->ctx, h->spec.name, &h->opener);
@@ -416,7 +417,8 @@ static void op_copy_file_range(fuse_req_t req, fuse_ino_t ino_in UNUSED, off_t o
         return;
     if (from->file && to->file && !to->is_spec && off_in == off_out && !flags) {
         mtime_mask_forbid(r.d->kcache, ino_out);
-        n = volume_clone(to->file, from->file, (uint64_t)off_in, size);
+        n = data_store_pending_attrs(r.d->volume, ino_out); /* the request names the source */
+        n = n ?: volume_clone(to->file, from->file, (uint64_t)off_in, size);
     }
     if (n < 0)
         request_error(&r, (int)n);
@@ -555,9 +557,9 @@ static void op_fsyncdir(fuse_req_t req, fuse_ino_t ino, int datasync, struct fus
 {
     struct request r;
 
-    (void)ino, (void)datasync, (void)fi;
+    (void)datasync, (void)fi;
     request_begin(&r, req);
-    request_error(&r, data_sync(r.d->volume));
+    request_error(&r, data_store_pending_attrs(r.d->volume, ino) ?: data_sync(r.d->volume));
 }
 
 void ops_file_fill(struct fuse_lowlevel_ops *ops)

@@ -266,17 +266,24 @@ static void cut_off(void)
     fake_set_lease(w.a.client, FAKE_LEASE_IDLE);
 }
 
-TEST(a_chown_that_another_change_has_overtaken_is_lost_with_the_data_and_close_says_so)
+TEST(a_rename_elsewhere_loses_neither_the_chown_nor_the_data)
 {
-    for (int is_chmod = 0; is_chmod < 2; is_chmod++) {
-        begin(0600);
-        set_all();
-        cut_off();
-        change_elsewhere(is_chmod ? VOLUME_MODE : OWNER, theirs);
-        T_ERRNO(EIO, volume_flush(w.f));
-        assert_string_equal(shown(&w.b), is_chmod ? "4755 0:0 0" : "600 0:0 0");
-        pair_end(&w);
-    }
+    begin(0600);
+    set_all();
+    cut_off();
+    T_OK(volume_rename(w.b.v, FS_ROOT, "f", FS_ROOT, "g", 0, &root));
+    assert_string_equal(shown_after_flush(), "600 1000:8 4");
+    pair_end(&w);
+}
+
+TEST(a_chown_that_follows_a_chmod_elsewhere_clears_its_setuid_bit)
+{
+    begin(0600);
+    set_all();
+    cut_off();
+    change_elsewhere(VOLUME_MODE, theirs);
+    assert_string_equal(shown_after_flush(), "755 1000:8 4");
+    pair_end(&w);
 }
 
 TEST(a_chown_that_another_one_has_replaced_is_no_loss)
