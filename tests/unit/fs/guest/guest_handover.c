@@ -87,6 +87,18 @@ TEST(without_its_handle_a_directory_is_listed_only_if_it_could_be_opened)
     end(&s);
 }
 
+TEST(a_file_that_may_only_be_written_is_not_readable_as_one_that_was_opened_ahead)
+{
+    struct scene s = begin();
+    const struct fuse_read_in in = {.fh = 77, .size = 4096};
+    struct volume_attr a = {.mode = 0622};
+    T_OK(volume_setattr(s.n.m.v, s.f, &root, VOLUME_UID | VOLUME_MODE, &a, &a));
+    s.n.ann.guests = s.next;
+    T_OK(claim(&s.n.ann, s.f, s.n.ann_ino, "f", O_WRONLY | GUEST_IS_UNCLAIMED));
+    T_ERRNO(EBADF, ASK(&s.n.ann, FUSE_READ, s.f, &in, NULL));
+    end(&s);
+}
+
 TEST(a_listing_fails_once_the_guests_directory_is_renamed_or_replaced)
 {
     struct scene s = begin();
