@@ -77,8 +77,11 @@ int handover_flags(uint32_t listed)
 int handover_add(struct op *r, fs_ino ino, uint32_t listed, struct volume_file *file,
                  uint64_t number)
 {
-    return listed & GUEST_IS_UNCLAIMED ? handle_add_ahead(r, ino, file, &number)
-                                       : handle_add(r, ino, handover_flags(listed), file, &number);
+    const int flags = handover_flags(listed);
+    /* The guest may have made up the bit, and only `flags` have been checked. */
+    if ((listed & GUEST_IS_UNCLAIMED) && (flags & O_ACCMODE) == O_RDONLY)
+        return handle_add_ahead(r, ino, file, &number);
+    return handle_add(r, ino, flags, file, &number);
 }
 
 static int reopen(struct op *r, const struct guest_open_file *was, const struct location *at)
