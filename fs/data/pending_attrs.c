@@ -114,7 +114,7 @@ int data_store_pending_attrs(struct volume *v, fs_ino changed)
         return 0;
     const uint64_t began_ns = clock_mono_ns();
     /* A group that is down must not stop the changes of all others. */
-    const int rc = inode_flush(v, ino, ino == changed ? FLUSH_SYNC : FLUSH_STAT);
+    const int rc = inode_flush(v, ino, ino == changed ? FLUSH_SYNC : FLUSH_TRY);
     const uint64_t now_ns = clock_mono_ns();
     if (ino != changed)
         v->data->joins_from_ns = now_ns + PAUSE_FACTOR * MIN(now_ns - began_ns, OUTAGE_NS);
