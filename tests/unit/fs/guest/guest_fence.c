@@ -86,9 +86,18 @@ TEST_WITH(a_stat_of_the_root_overtakes_a_running_change_but_gets_no_lease, set_u
     assert_int_equal(flags, GUEST_FOUND);
 }
 
+/* Another mount changes the directory, so that a write must read its file's name again. The hook runs then. */
+static void during_next_write(void (*hook)(void *))
+{
+    struct mount second = mount_on(node.cluster);
+    (void)make_dir(second.v, node.home, "other");
+    mount_end(&second);
+    fake_after_read(node.m.client, hook, NULL);
+}
+
 TEST_WITH(a_running_write_does_not_overwrite_a_newer_one, set_up, tear_down)
 {
-    fake_after_read(node.m.client, restart_and_write, NULL);
+    during_next_write(restart_and_write);
     T_OK(k_write(&before, f, fh, "old"));
     T_OK(await_result());
     assert_string_equal(k_read(&after, f, fh), "new");
@@ -107,7 +116,7 @@ static void restart_write_and_interrupt(void *arg UNUSED)
 TEST_WITH(a_request_that_waits_for_an_old_one_can_be_interrupted, set_up, tear_down)
 {
     after.unique = 100;
-    fake_after_read(node.m.client, restart_write_and_interrupt, NULL);
+    during_next_write(restart_write_and_interrupt);
     T_OK(k_write(&before, f, fh, "old"));
     T_ERRNO(EINTR, result);
 }
