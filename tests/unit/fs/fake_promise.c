@@ -167,7 +167,7 @@ static bool tell_others(struct client *writer, const struct msg_txn *m)
         struct client *c = writer->k->clients->pdata[i];
         telling.holder = &c->holder;
         telling.delays = 0;
-        if (c != writer)
+        if (c != writer && c->holder.lease != FAKE_LEASE_CUT_OFF)
             recall(&c->holder, m);
         is_delayed |= telling.delays > 0 && is_awaited(c);
     }

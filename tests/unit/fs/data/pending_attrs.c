@@ -263,7 +263,7 @@ TEST(a_change_elsewhere_takes_effect_after_them)
 
 static void cut_off(void)
 {
-    fake_set_lease(w.a.client, FAKE_LEASE_IDLE);
+    fake_set_lease(w.a.client, FAKE_LEASE_CUT_OFF);
 }
 
 TEST(a_rename_elsewhere_loses_neither_the_chown_nor_the_data)
