@@ -115,6 +115,7 @@ TEST(so_does_a_lock_beside_the_debt)
     fake_time_out(w.a.client);
     may_pay = true;
     T_OK(volume_fsync(w.f));
+    T_OK(vnode_await_recovery(guard->vn));
     T_OK(lock_delegation_return(guard->vn));
     T_ERRNO(EAGAIN, lock(&w.b, F_WRLCK));
     T_OK(lock(&w.a, F_UNLCK));
