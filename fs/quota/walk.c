@@ -14,10 +14,8 @@
 #include <stdatomic.h>
 #include "cluster/base/clock.h"
 #include "fs/parallel.h"
+#include "fs/quota/walk_pace.h"
 
-#define WINDOW_MIN    2 /* threads at work */
-#define WINDOW_MAX    16
-#define REST_MAX_NS   (UINT64_C(250) * 1000 * 1000)
 #define COMPARES_EACH 6 /* name, sizes, quota number, owner, attributes, and a directory's head */
 #define STEP_INODES   ((TXN_COMPARES_MAX - 1) / COMPARES_EACH)
 
@@ -55,11 +53,11 @@ struct walk {
 
     pthread_mutex_t lock; /* a leaf */
     pthread_cond_t wake;
-    GQueue steps;                        /* lock; struct step */
-    GQueue dirs;                         /* lock; struct dir, with entries still to be listed */
-    bool done;                           /* lock */
-    unsigned working, window;            /* lock: threads that have work, and how many may */
-    uint64_t fastest_ns[GROUPS_MAX + 1]; /* lock: of a commit, by client_group; 0: none yet */
+    GQueue steps;          /* lock; struct step */
+    GQueue dirs;           /* lock; struct dir, with entries still to be listed */
+    bool done;             /* lock */
+    unsigned working;      /* lock: threads that have work */
+    struct walk_pace pace; /* lock */
 };
 
 static void enqueue(struct walk *w, GQueue *queue, void *work)
@@ -141,19 +139,6 @@ static void dir_unref(struct walk *w, struct dir *d)
 
 /* --- steps ------------------------------------------------------------------------------------ */
 
-/* Adapts the window to the time of a commit. Returns for how long the thread is to rest: two threads that rest about as
- * long as they read and commit load a link like one, and yet a commit that hangs does not stop the walk. */
-static uint64_t adapt_window(struct walk *w, unsigned group, uint64_t took_ns)
-{
-    pthread_mutex_lock(&w->lock);
-    uint64_t *fastest_ns = &w->fastest_ns[group];
-    *fastest_ns = *fastest_ns ? MIN(*fastest_ns, took_ns) : took_ns;
-    const bool queued = took_ns / 2 > *fastest_ns, rests = queued && w->window == WINDOW_MIN;
-    w->window = CLAMP(queued ? w->window - 1 : w->window + 1, WINDOW_MIN, WINDOW_MAX);
-    pthread_mutex_unlock(&w->lock);
-    return rests ? MIN(2 * took_ns, REST_MAX_NS) : 0;
-}
-
 static int commit(struct walk *w, struct txn *t, uint16_t shard)
 {
     const uint64_t began_ns = clock_mono_ns();
@@ -161,7 +146,11 @@ static int commit(struct walk *w, struct txn *t, uint16_t shard)
     const uint64_t took_ns = clock_mono_ns() - began_ns;
     if (rc || t->reply.n_versions == 0) /* failed, or only logged by write-back */
         return rc;
-    g_usleep(adapt_window(w, client_group(w->v->client, shard), took_ns) / 1000);
+    const unsigned group = client_group(w->v->client, shard);
+    pthread_mutex_lock(&w->lock);
+    const uint64_t rest_ns = walk_pace_note_commit(&w->pace, group, took_ns);
+    pthread_mutex_unlock(&w->lock);
+    g_usleep(rest_ns / 1000);
     return 0;
 }
 
@@ -320,7 +309,7 @@ static void list_more(struct walk *w, struct dir *d)
 /* Locked. */
 static bool may_begin(const struct walk *w)
 {
-    return w->working < w->window && (w->steps.length > 0 || w->dirs.length > 0);
+    return w->working < w->pace.window && (w->steps.length > 0 || w->dirs.length > 0);
 }
 
 static int work(void *walk, size_t i UNUSED)
@@ -353,11 +342,12 @@ static int work(void *walk, size_t i UNUSED)
 
 int walk_tree(struct volume *v, uint64_t session, fs_ino top, bool everything)
 {
-    struct walk w = {v, session, everything, .window = WINDOW_MIN};
+    struct walk w = {v, session, everything};
+    walk_pace_init(&w.pace);
     pthread_mutex_init(&w.lock, NULL);
     pthread_cond_init(&w.wake, NULL);
     add_dir(&w, NULL, top);
-    int rc = parallel_each(WINDOW_MAX, work, &w);
+    int rc = parallel_each(WALK_WINDOW_MAX, work, &w);
     pthread_cond_destroy(&w.wake);
     pthread_mutex_destroy(&w.lock);
     return rc;

@@ -51,7 +51,7 @@ foreach path : [
   'data/append', 'data/block_lease', 'data/buffer', 'data/content_cache', 'data/contention', 'data/flush_setattr', 'data/holes',
   'data/clone', 'data/outage', 'data/overwrite', 'data/pending_attrs', 'data/records', 'data/rewrite', 'data/rollback', 'data/rounds',
   'data/lost_writes', 'data/shared_commits', 'data/streaming', 'data/write_errors',
-  'quota/quota_limits', 'quota/quota_usage', 'quota/quota_xattrs', 'quota/quota_users',
+  'quota/quota_limits', 'quota/quota_usage', 'quota/quota_xattrs', 'quota/quota_users', 'quota/walk_pace',
   'core/affinity', 'core/inode_numbers', 'core/outcomes', 'core/read_only', 'core/sessions', 'core/space', 'core/write_through',
   'writeback/evaluate', 'writeback/writeback_delegations', 'writeback/writeback_log',
   'writeback/writeback_held_up', 'writeback/writeback_resume', 'writeback/writeback_snapshots',
