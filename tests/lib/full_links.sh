@@ -6,7 +6,8 @@
 #                          $more_conf: a setting of the nodes
 #   beside_writer WHAT KIB COMMAND...
 #                          limits the links, and runs COMMAND, which has to send KIB, while files are written without a
-#                          pause. Checks those files and the traffic, and prints the time and the bytes
+#                          pause. Checks those files and the traffic, and prints the time and the bytes. If COMMAND learns
+#                          only at its end how much it had to send, it sets $needed
 #   growth NAME            prints how much a counter of all nodes has grown during the last beside_writer
 #   has_grown_by NAME KIB  that counter of bytes has grown by little more than KIB
 #
@@ -81,6 +82,8 @@ beside_writer() {
     sent=$((($(net_sent) - sent) / 1024))
     net_unlimit
     ctl status --json >after.json
+    # Links that suddenly fill are measured once, with megabytes of padding. That is no work sent twice.
+    sent=$((sent - $(growth padding_bytes) / 1024))
     written=$(stat -c %s kv/load* | awk '{ n += $1 } END { print int(n / 1024) }')
     copies=$(jq '[.groups[].members | length] | max' after.json)
     percent=$((100 * sent / (needed + copies * written)))

@@ -11,9 +11,10 @@ mkdir kv/d backups
 base64 /dev/urandom | head -n $((kib * 1024 / 77)) >data && cp data kv/d/data || fail "write"
 
 say "a backup"
-back_up() { ctl backup --json backups >backup.json; }
+# It also holds what the writer has stored by then.
+back_up() { ctl backup --json backups >backup.json && needed=$(($(jq .bytes backup.json) / 1024)); }
 beside_writer backup "$kib" back_up
-has_grown_by client_bytes_sent $(($(jq .bytes backup.json) / 1024)) || fail "rows were sent twice"
+has_grown_by client_bytes_sent "$needed" || fail "rows were sent twice"
 mount_with saved -o backup="$T/backups" && cmp data saved/d/data || fail "the backup is wrong"
 unmount saved
 
