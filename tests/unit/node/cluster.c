@@ -122,8 +122,12 @@ static void test_close(struct net_conn *nc)
 
 static struct net_backlog test_backlog(const struct net_conn *nc)
 {
-    const struct cluster *c = ((const struct test_conn *)nc)->cluster;
-    return (struct net_backlog){.unacked = c->unacked,
+    const struct test_conn *tc = (const struct test_conn *)nc;
+    const struct cluster *c = tc->cluster;
+    const uint64_t clock = c->now + c->nodes[tc->owner - 1].slept;
+    return (struct net_backlog){.unsent = c->unsent,
+                                .unacked = c->unacked,
+                                .acked = clock * c->acked_per_tick,
                                 .received = c->now * c->received_per_tick,
                                 .round_trip_us = c->round_trip_us};
 }

@@ -79,7 +79,8 @@ struct cluster {
     void *watch_ctx;
     uint64_t received_per_tick; /* bytes, as each connection's backlog tells */
     uint32_t round_trip_us;     /* likewise */
-    size_t unacked;             /* likewise */
+    size_t unsent, unacked;     /* likewise */
+    uint64_t acked_per_tick;    /* likewise, by the clock of its node */
     uint32_t rate_limits[9][9]; /* that a node has set, to another */
     uint64_t now, last_nonce;
     struct arena arena; /* answers live as long as the cluster */
