@@ -195,26 +195,56 @@ TEST(only_a_lossy_link_gets_a_limit_on_its_rate)
     cluster_destroy(s->c);
 }
 
-TEST(the_death_of_the_other_follower_lifts_the_limit_of_a_lossy_link)
-{
-    struct scene *s = three();
-    slow_down(s, s->a, LOSSY_LINK);
-    cluster_kill(s->c, s->b);
-    EVENTUALLY(s->c, s->c->rate_limits[s->leader][s->a] == 0);
-    cluster_destroy(s->c);
-}
-
-TEST(a_large_backlog_lifts_the_limit_of_a_lossy_link)
+/* Node a is the lossy one. */
+static struct scene *three_with_a_limit(void)
 {
     struct scene *s = three();
     slow_down(s, s->a, LOSSY_LINK);
     cluster_run(s->c, A_WHILE);
-    const uint32_t *limit = &s->c->rate_limits[cluster_leader(s->c)][s->a];
-    assert_true(*limit > 0);
-    s->c->unacked = MIB(2);
+    s->leader = cluster_leader(s->c);
+    s->b = 1 + 2 + 3 - s->leader - s->a;
+    assert_true(s->c->rate_limits[s->leader][s->a] > 0);
+    return s;
+}
+
+/* The end of the verdict would lift it in any case. */
+static void ends_without_the_limit(struct scene *s)
+{
     write_keys(s, 100);
-    EVENTUALLY(s->c, *limit == 0);
+    cluster_run(s->c, HOUSE_TICKS);
+    assert_true(verdict_holds(s->c->nodes[s->a - 1].node, LOSSY_LINK));
+    assert_int_equal(s->c->rate_limits[s->leader][s->a], 0);
     cluster_destroy(s->c);
+}
+
+TEST(the_death_of_the_other_follower_lifts_the_limit_of_a_lossy_link)
+{
+    struct scene *s = three_with_a_limit();
+    cluster_kill(s->c, s->b);
+    ends_without_the_limit(s);
+}
+
+TEST(a_full_disk_of_the_other_follower_lifts_the_limit_of_a_lossy_link)
+{
+    struct scene *s = three_with_a_limit();
+    fill_disk(s, s->b);
+    ends_without_the_limit(s);
+}
+
+TEST(a_refill_of_the_other_follower_lifts_the_limit_of_a_lossy_link)
+{
+    struct scene *s = three_with_a_limit();
+    s->lost_type = MSG_snap_delta;
+    lose_store(s, s->b);
+    cluster_run(s->c, A_WHILE);
+    ends_without_the_limit(s);
+}
+
+TEST(a_large_backlog_lifts_the_limit_of_a_lossy_link)
+{
+    struct scene *s = three_with_a_limit();
+    s->c->unacked = MIB(2);
+    ends_without_the_limit(s);
 }
 
 TEST(no_large_batch_enters_the_log_while_the_successor_of_a_slow_leader_catches_up)
