@@ -35,7 +35,7 @@ struct follower {
     uint64_t goal_at; /* tick */
 };
 
-/* Times are ticks, unless their names say otherwise. */
+/* All times are ticks. */
 struct chain {
     raft_id middle;   /* also while a chain ends; RAFT_NONE: all appends go directly */
     bool is_relaying; /* the core is to use the chain for further appends */
@@ -50,7 +50,6 @@ struct chain {
     uint64_t crowded_until;
 
     struct meter meter;
-    uint64_t measured_ns;                    /* the last call of measure_direct */
     uint64_t direct_rate, direct_rate_until; /* bytes a tick on each link, without the chain */
     uint64_t paused_until;
     unsigned pauses; /* in a row */
@@ -166,16 +165,12 @@ static void measure_direct(struct group *g)
     struct chain *c = g->chain;
     const struct congestion *a = &c->followers[0].peer->congestion;
     const struct congestion *b = &c->followers[1].peer->congestion;
-    /* A tick that comes late has the bytes of several. */
-    const uint64_t now_ns = g->node->env.mono_ns(g->node->env.ctx);
-    const bool is_on_time = now_ns - c->measured_ns < TICK_MS * UINT64_C(1500000);
-    c->measured_ns = now_ns;
     if (!a->is_busy || !b->is_busy) {
         c->meter = (struct meter){0};
         return;
     }
     const uint64_t ticks =
-        is_on_time && MIN(a->delivered, b->delivered) >= CLEAR_BYTES ? 1 : DIRECT_TICKS;
+        !a->was_late && MIN(a->delivered, b->delivered) >= CLEAR_BYTES ? 1 : DIRECT_TICKS;
     if (meter_add(&c->meter, (a->delivered + b->delivered) / 2, ticks, &c->direct_rate))
         c->direct_rate_until = zones_allow(g) ? g->node->now + TICKS(RATE_HOLDS_MS) : 0;
 }

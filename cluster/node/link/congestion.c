@@ -19,6 +19,9 @@ static void measure(struct node *n, struct congestion *c, const struct conn *lin
         c->sent = link->sent;
     }
     c->delivered = c->backlog.acked - MIN(before.acked, c->backlog.acked);
+    const uint64_t now_ns = n->env.mono_ns(n->env.ctx);
+    c->was_late = now_ns - c->ticked_ns >= TICK_MS * UINT64_C(1500000);
+    c->ticked_ns = now_ns;
     c->is_full = MIN(before.unsent, c->backlog.unsent) >= CONGESTION_BYTES;
     if (is_quiet || c->delivered > 0)
         c->moved_at = n->now;

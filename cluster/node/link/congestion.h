@@ -24,10 +24,12 @@ struct congestion {
     bool is_full;       /* bytes waited to be sent at both ends of the last tick */
     bool is_busy;       /* that, or they waited in a queue below TCP, which fills sooner */
     uint64_t delivered; /* bytes that were acknowledged in that tick */
+    bool was_late;      /* that tick, so it has the bytes of several */
 
     uint64_t link, control;     /* tokens; 0: none */
     struct net_backlog backlog; /* at the last look */
     uint64_t sent;              /* conn.sent, then */
+    uint64_t ticked_ns;
     bool is_paced;
     uint64_t moved_at, congested_until, dial_at; /* ticks */
 };
