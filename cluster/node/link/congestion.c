@@ -2,6 +2,8 @@
 #include "cluster/node/link/congestion.h"
 #include "cluster/node/link/ask.h"
 #include "cluster/node/link/peer.h"
+#include "cluster/node/replica/transfer_policy.h"
+#include "cluster/raft/quorum.h"
 
 #define CONGESTED_MS 500 /* after the last sign of it; load comes in bursts */
 #define REDIAL_MS    1000
@@ -39,14 +41,26 @@ static bool others_are_fit(const struct node *n, const struct peer *p)
     return n->n_peers > 1;
 }
 
+static bool commits_need(const struct node *n, const struct peer *p)
+{
+    for (guint i = 0; i < n->groups->len; i++) {
+        const struct group *g = n->groups->pdata[i];
+        if (g->leading && quorum_is_voter(raft_get_conf(g->raft), p->id) &&
+            !transfer_serves_without(g, p->id))
+            return true;
+    }
+    return false;
+}
+
 /* After each retransmission time-out, TCP sends all that has piled up at once. That fills this machine's link, and holds
  * up the small appends that commits wait for. But a larger backlog is a stream, which must not fall behind. And while
- * another member is missing or slow, commits may wait for this one. */
+ * another member is missing, slow or behind, commits may wait for this one. */
 static void pace_lossy_link(struct node *n, struct peer *p)
 {
     struct congestion *c = &p->congestion;
     const bool paces = (report_latest(p)->slow_parts >> LOSSY_LINK & 1) &&
-                       c->backlog.unacked < PACED_BYTES && others_are_fit(n, p);
+                       c->backlog.unacked < PACED_BYTES && others_are_fit(n, p) &&
+                       !commits_need(n, p);
     if (paces != c->is_paced && n->env.net->ops->limit_rate && p->link->net && !p->link->closing)
         n->env.net->ops->limit_rate(p->link->net, paces ? PACED_RATE : 0);
     c->is_paced = paces;
