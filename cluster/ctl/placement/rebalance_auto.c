@@ -200,19 +200,24 @@ static uint64_t look_at_moves(struct run *r, GString *activity)
     return pulse;
 }
 
-static bool has_plan(const struct balance_status *s)
+static bool has_no_other_moves(const struct run *r)
 {
-    return s->complete && s->phase != BALANCE_AWAITS_SIZES;
+    return r->owners.reply.n_pending == 0 || r->status->owns_config;
 }
 
-static bool is_done(const struct balance_status *s)
+static bool has_plan(const struct run *r)
 {
-    return s->phase == BALANCE_IDLE && balance_steps_left(s) == 0;
+    return r->status->complete && r->status->phase != BALANCE_AWAITS_SIZES;
+}
+
+static bool is_done(const struct run *r)
+{
+    return r->status->phase == BALANCE_IDLE && balance_steps_left(r->status) == 0;
 }
 
 struct wait {
     struct run *run;
-    bool (*condition)(const struct balance_status *s);
+    bool (*condition)(const struct run *r);
     bool hurry;
     uint64_t pulse, line_ns;
     GString *activity;
@@ -226,7 +231,7 @@ static int look_at_planner(void *arg, bool last_chance, struct errmsg *msg)
     int err = ask(r, w->hurry);
     if (err < 0)
         return err;
-    if (w->condition(r->status))
+    if (w->condition(r))
         return MOVES_DONE;
     if (!r->status->automatic)
         return errmsg_set(msg, -ERR_FAILED, "another command has made placement manual");
@@ -239,7 +244,7 @@ static int look_at_planner(void *arg, bool last_chance, struct errmsg *msg)
     return w->pulse != before ? MOVES_ADVANCED : MOVES_STALLED;
 }
 
-static int await(struct run *r, bool (*condition)(const struct balance_status *s), bool hurry)
+static int await(struct run *r, bool (*condition)(const struct run *r), bool hurry)
 {
     g_autoptr(GString) activity = g_string_new(NULL);
     struct wait w = {r, condition, hurry, .line_ns = clock_deadline(LINE_MS), .activity = activity};
@@ -254,8 +259,10 @@ static int await(struct run *r, bool (*condition)(const struct balance_status *s
 static int run_planner(struct run *r, struct json *j)
 {
     CLEANUP(owners_finish) struct owners unused = {0};
+    int err = r->o->dry_run || r->o->no_wait ? 0 : await(r, has_no_other_moves, false);
     /* This is refused as in manual mode: while shards move that are not the planner's. */
-    int err = owners_preview(r->client, &(struct msg_config_change){.op = CONFIG_REBALANCE},
+    if (err == 0)
+        err = owners_preview(r->client, &(struct msg_config_change){.op = CONFIG_REBALANCE},
                              deadline(r), &unused, &r->msg);
     if (err == 0)
         err = await(r, has_plan, false);
