@@ -2,6 +2,7 @@
 /* The times and owner that the writer of a new private file sets are stored with its data. sh/117 to 119 have a kernel. */
 #include "tests/unit/fs/quota/quota_t.h"
 
+#include "cluster/base/clock.h"
 #include "tests/unit/fs/fake_promise.h"
 
 #define THEN  UINT64_C(1234567890)
@@ -229,6 +230,80 @@ TEST(they_are_stored_before_a_change_of_another_file)
     set_all();
     T_OK(data_store_pending_attrs(w.a.v, FS_ROOT));
     assert_string_equal(shown(&w.b), "600 1000:8 4");
+    pair_end(&w);
+}
+
+TEST(so_they_are_while_a_write_of_their_file_waits_for_room)
+{
+    begin(0600);
+    set_all();
+    w.f->vn->blocked++;
+    T_OK(data_store_pending_attrs(w.a.v, FS_ROOT));
+    w.f->vn->blocked--;
+    assert_string_equal(shown(&w.b), "600 1000:8 4");
+    pair_end(&w);
+}
+
+static const char *_Atomic shown_at_change; /* elsewhere; NULL: the change has not begun */
+
+static void *change_another_file(void *arg UNUSED)
+{
+    T_OK(data_store_pending_attrs(w.a.v, FS_ROOT));
+    shown_at_change = shown(&w.b);
+    return NULL;
+}
+
+/* Runs during the flush of `upload`, which then looks as it would on a slow link: old, but advancing. */
+static void change_during_upload(void *upload)
+{
+    struct data_state *data = w.a.v->data;
+    pthread_mutex_lock(&w.a.v->lock);
+    for (unsigned i = 0; i < data->n_flushers; i++)
+        if (data->flushers[i].since_ns)
+            data->flushers[i].since_ns -= OUTAGE_NS;
+    pthread_mutex_unlock(&w.a.v->lock);
+    ((struct vnode *)upload)->progress = clock_mono_ns();
+    (void)change_another_file(NULL);
+}
+
+TEST(so_they_are_during_a_slow_upload_to_their_group)
+{
+    mount_both();
+    struct volume_file *upload = create_file(w.a.v, "upload", O_RDWR);
+    put(upload, "text", 0);
+    start_file(FS_ROOT, &root, 0600);
+    set_all();
+    shown_at_change = NULL;
+    fake_before_write(w.a.client, 1, change_during_upload, upload->vn);
+    pthread_mutex_lock(&upload->vn->lock);
+    vnode_mark_dirty(upload->vn, true);
+    pthread_mutex_unlock(&upload->vn->lock);
+    T_EVENTUALLY(shown_at_change);
+    assert_string_equal(shown_at_change, "600 1000:8 4");
+    volume_file_close(upload);
+    pair_end(&w);
+}
+
+/* Like a flush on a slow link. True once that has taken longer than an outage. */
+static bool advance(uint64_t began_ns)
+{
+    w.f->vn->progress = clock_mono_ns();
+    return clock_mono_ns() > began_ns + OUTAGE_NS * 5 / 4;
+}
+
+TEST(so_they_are_if_their_own_flush_is_slow_but_advances)
+{
+    pthread_t thread;
+    begin(0600);
+    set_all();
+    shown_at_change = NULL;
+    T_OK(vnode_claim(w.f->vn));
+    const uint64_t began_ns = clock_mono_ns();
+    assert_int_equal(pthread_create(&thread, NULL, change_another_file, NULL), 0);
+    T_EVENTUALLY(advance(began_ns));
+    vnode_release(w.f->vn);
+    pthread_join(thread, NULL);
+    assert_string_equal(shown_at_change, "600 1000:8 4");
     pair_end(&w);
 }
 
