@@ -107,14 +107,30 @@ bool inode_has_pending_attrs(const struct volume *v, fs_ino ino)
     return v->data->pending_ino == ino;
 }
 
+/* A group that is down must not stop the changes of all others. A flush that is only slow is waited for. */
+static int flush_unless_down(struct volume *v, fs_ino ino)
+{
+    struct vnode *vn CLEANUP(vnode_put) = vnode_find(v, ino);
+    if (!vn || flush_would_hang(vn))
+        return 0;
+    int rc = vnode_claim_until(vn, clock_mono_ns() + OUTAGE_NS);
+    while (rc == -ETIMEDOUT && clock_mono_ns() < vn->progress + OUTAGE_NS)
+        rc = vnode_claim_until(vn, vn->progress + OUTAGE_NS);
+    if (rc)
+        return rc;
+    if (inode_has_pending_attrs(v, ino))
+        rc = vnode_flush(vn, FLUSH_MODIFY);
+    vnode_release(vn);
+    return rc;
+}
+
 int data_store_pending_attrs(struct volume *v, fs_ino changed)
 {
     const fs_ino ino = v->data->pending_ino;
     if (!ino)
         return 0;
     const uint64_t began_ns = clock_mono_ns();
-    /* A group that is down must not stop the changes of all others. */
-    const int rc = inode_flush(v, ino, ino == changed ? FLUSH_SYNC : FLUSH_TRY);
+    const int rc = ino == changed ? inode_flush(v, ino, FLUSH_SYNC) : flush_unless_down(v, ino);
     const uint64_t now_ns = clock_mono_ns();
     if (ino != changed)
         v->data->joins_from_ns = now_ns + PAUSE_FACTOR * MIN(now_ns - began_ns, OUTAGE_NS);
