@@ -412,6 +412,41 @@ TEST(a_full_disk_loses_them_with_the_data_and_close_says_so)
     pair_end(&w);
 }
 
+/* As when the timer or another program's change flushes the file, so that its writer has not heard of the loss. */
+static void lose_unnoticed(void)
+{
+    fake_full(w.k, true);
+    T_OK(data_store_pending_attrs(w.a.v, FS_ROOT));
+    fake_full(w.k, false);
+}
+
+TEST(after_a_lost_chown_a_chmod_makes_no_setuid_file_of_root)
+{
+    begin(0600);
+    set_all();
+    lose_unnoticed();
+    struct volume_attr a = {.mode = 04755};
+    T_ERRNO(EIO, volume_setattr(w.a.v, w.ino, &root, VOLUME_MODE, &a, &a));
+    assert_string_equal(shown(&w.b), "600 0:0 0");
+    pair_end(&w);
+}
+
+TEST(a_chmod_works_again_once_the_chown_is_repeated_or_the_file_is_closed)
+{
+    for (int closes = 0; closes < 2; closes++) {
+        begin(0600);
+        set_all();
+        lose_unnoticed();
+        if (closes)
+            volume_file_close(TAKE(w.f));
+        else
+            set_all();
+        set_mode(0644);
+        assert_string_equal(shown(&w.b), closes ? "644 0:0 0" : "644 1000:8 0");
+        pair_end(&w);
+    }
+}
+
 TEST(a_flush_that_is_repeated_although_it_had_landed_keeps_the_mtime)
 {
     begin(0600);
