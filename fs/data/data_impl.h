@@ -133,6 +133,10 @@ void inode_take_setattr(struct inode *n, const struct setattr *s, uint64_t time)
 /* --- pending_attrs.c --- */
 /* For the holder of the flush slot: adds s to the dirty buffer. False: it must be stored now. */
 bool vnode_buffer_setattr(struct vnode *vn, const struct setattr *s);
+/* With vnode.lock held, when the buffer that has p ends. error: it is lost. */
+void vnode_end_pending_attrs(struct vnode *vn, const struct pending_attrs *p, int error);
+/* For the holder of the flush slot: whether s sets a mode that was meant for owners whose chown is lost. */
+bool vnode_misses_chown(struct vnode *vn, const struct setattr *s);
 /* Whether another mount may have buffered a chown of the file that is stored as n. */
 bool vnode_may_have_chown_elsewhere(const struct vnode *vn, const struct inode *n);
 /* With vnode.lock held. *n is `stored` with the size and times of the buffered writes. */

@@ -137,6 +137,22 @@ int data_store_pending_attrs(struct volume *v, fs_ino changed)
     return rc == -EINTR ? rc : 0;
 }
 
+/* --- ending ----------------------------------------------------------------------------------- */
+
+void vnode_end_pending_attrs(struct vnode *vn, const struct pending_attrs *p, int error)
+{
+    if (error)
+        vn->lost_owners |= (p->wanted.uid != p->base.uid ? VOLUME_UID : 0) |
+                           (p->wanted.gid != p->base.gid ? VOLUME_GID : 0);
+    vn->v->data->pending_ino = 0;
+}
+
+/* The writer has seen its chown succeed. Its chmod would open the file to the wrong group, or make it setuid root. */
+bool vnode_misses_chown(struct vnode *vn, const struct setattr *s)
+{
+    return (s->which & (VOLUME_MODE | VOLUME_ACL)) && vn->lost_owners && vnode_opens(vn);
+}
+
 /* --- joining ---------------------------------------------------------------------------------- */
 
 static bool is_new_and_private(const struct inode *n)

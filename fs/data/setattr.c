@@ -324,6 +324,7 @@ static int touch_later(struct vnode *vn, const struct setattr *s, struct inode *
 static int vnode_setattr(struct vnode *vn, struct setattr s, struct volume_attr *ret)
 {
     struct inode n;
+    vn->lost_owners &= ~s.which; /* the caller hears the result of this chown */
     int rc = touch_later(vn, &s, &n);
     if (rc == 0)
         inode_show(vn->v, &n, ret);
@@ -332,6 +333,10 @@ static int vnode_setattr(struct vnode *vn, struct setattr s, struct volume_attr 
     rc = vnode_claim(vn);
     if (rc)
         return rc;
+    if (vnode_misses_chown(vn, &s)) {
+        vnode_release(vn);
+        return -EIO;
+    }
     if (vnode_buffer_setattr(vn, &s)) {
         vnode_release(vn);
         rc = getattr_settled(vn, &n);

@@ -281,7 +281,7 @@ void vnode_end_buffer(struct vnode *vn, struct buffer *b, int error)
 {
     __atomic_sub_fetch(vnode_bytes(vn), b->bytes, __ATOMIC_RELAXED);
     if (b->attrs.any)
-        vn->v->data->pending_ino = 0;
+        vnode_end_pending_attrs(vn, &b->attrs, error);
     if (buffer_end_waiters(b, error))
         pthread_cond_broadcast(&vn->changed);
     buffer_finish(b);
