@@ -40,8 +40,8 @@ struct vnode {
     fs_ino ino;
     bool unnamed; /* made without a name, so it may get its first link; set before others see it */
     _Atomic bool is_made_here; /* by the call that first opened it; not saved */
-    _Atomic unsigned
-        lost_owners; /* VOLUME_UID and VOLUME_GID, if a buffered change of them is lost; not saved */
+    /* VOLUME_UID and VOLUME_GID, if a buffered change of them is lost. Changed with `lock`. */
+    _Atomic unsigned lost_owners;
     /* It is `unnamed`, and no link was sent, so no other mount can have taken its locks. Not saved, because
      * 0.7.0 would not clear it. */
     _Atomic bool never_linked;

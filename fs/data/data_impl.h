@@ -135,6 +135,10 @@ void inode_take_setattr(struct inode *n, const struct setattr *s, uint64_t time)
 bool vnode_buffer_setattr(struct vnode *vn, const struct setattr *s);
 /* With vnode.lock held, when the buffer that has p ends. error: it is lost. */
 void vnode_end_pending_attrs(struct vnode *vn, const struct pending_attrs *p, int error);
+/* With vnode.lock held: VOLUME_UID and VOLUME_GID, if a change of them is buffered or lost. */
+unsigned vnode_unstored_owners(const struct vnode *vn);
+/* Before a setattr. Its caller hears what becomes of the owners that it sets, so their earlier loss no longer counts. */
+void vnode_forget_lost_owners(struct vnode *vn, unsigned which);
 /* For the holder of the flush slot: whether s sets a mode that was meant for owners whose chown is lost. */
 bool vnode_misses_chown(struct vnode *vn, const struct setattr *s);
 /* Whether another mount may have buffered a chown of the file that is stored as n. */

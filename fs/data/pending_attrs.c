@@ -139,12 +139,32 @@ int data_store_pending_attrs(struct volume *v, fs_ino changed)
 
 /* --- ending ----------------------------------------------------------------------------------- */
 
+static unsigned changed_owners(const struct pending_attrs *p)
+{
+    return (p->wanted.uid != p->base.uid ? VOLUME_UID : 0) |
+           (p->wanted.gid != p->base.gid ? VOLUME_GID : 0);
+}
+
 void vnode_end_pending_attrs(struct vnode *vn, const struct pending_attrs *p, int error)
 {
     if (error)
-        vn->lost_owners |= (p->wanted.uid != p->base.uid ? VOLUME_UID : 0) |
-                           (p->wanted.gid != p->base.gid ? VOLUME_GID : 0);
+        vn->lost_owners |= changed_owners(p);
     vn->v->data->pending_ino = 0;
+}
+
+unsigned vnode_unstored_owners(const struct vnode *vn)
+{
+    return vn->lost_owners | changed_owners(&vn->dirty.attrs) | changed_owners(&vn->flushing.attrs);
+}
+
+void vnode_forget_lost_owners(struct vnode *vn, unsigned which)
+{
+    if (!(vn->lost_owners & which))
+        return;
+    pthread_mutex_lock(&vn->lock);
+    vn->lost_owners &= ~which;
+    vnode_save(vn);
+    pthread_mutex_unlock(&vn->lock);
 }
 
 /* The writer has seen its chown succeed. Its chmod would open the file to the wrong group, or make it setuid root. */
@@ -225,6 +245,7 @@ bool vnode_buffer_setattr(struct vnode *vn, const struct setattr *s)
         vnode_note_writer(vn);
         vn->dirty.touch = true;
         vn->touched_ns = clock_wall_ns();
+        vnode_save(vn);
     }
     pthread_mutex_unlock(&vn->lock);
     if (joined)

@@ -30,6 +30,9 @@ void vnode_save(const struct vnode *vn)
     r->session = vn->session;
     r->unnamed = vn->unnamed;
     r->written = vn->written_ns != 0;
+    const unsigned owners = vnode_unstored_owners(vn);
+    r->misses_uid = (owners & VOLUME_UID) != 0;
+    r->misses_gid = (owners & VOLUME_GID) != 0;
     /* This flag is saved last, because it stands for the error of a failed flush until that is
      * saved. */
     r->buffered = is_lost_in_a_crash(&vn->dirty) || is_lost_in_a_crash(&vn->flushing);
@@ -109,6 +112,7 @@ static struct vnode *restore_vnode(struct volume *v, struct saved_vnode *r)
     vn->unsynced = r->unsynced;
     vn->lost = r->lost;
     vn->lock_lost = r->lost && r->lock_lost;
+    vn->lost_owners = (r->misses_uid ? VOLUME_UID : 0) | (r->misses_gid ? VOLUME_GID : 0);
     vn->unnamed = r->unnamed;
     vn->written_ns = r->written ? clock_wall_ns() : 0;
     marks_committed(volume_marks(v), vn->ino, r->writes.version);

@@ -324,7 +324,7 @@ static int touch_later(struct vnode *vn, const struct setattr *s, struct inode *
 static int vnode_setattr(struct vnode *vn, struct setattr s, struct volume_attr *ret)
 {
     struct inode n;
-    vn->lost_owners &= ~s.which; /* the caller hears the result of this chown */
+    vnode_forget_lost_owners(vn, s.which);
     int rc = touch_later(vn, &s, &n);
     if (rc == 0)
         inode_show(vn->v, &n, ret);

@@ -110,7 +110,9 @@ struct saved_vnode {
     uint8_t unsynced, lost, unnamed, written;
     uint8_t buffered; /* a write has returned whose data is only in memory */
     uint8_t lock_lost;
-    uint8_t padding[6];
+    uint8_t misses_uid,
+        misses_gid; /* a chown has returned whose change is only in memory, or lost */
+    uint8_t padding[4];
     struct saved_writes writes;
 };
 
