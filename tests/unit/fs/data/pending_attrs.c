@@ -447,6 +447,64 @@ TEST(a_chmod_works_again_once_the_chown_is_repeated_or_the_file_is_closed)
     }
 }
 
+TEST(so_it_does_if_the_file_is_opened_again_at_once)
+{
+    begin(0600);
+    set_all();
+    lose_unnoticed();
+    volume_file_close(w.f);
+    w.f = open_file(w.a.v, w.ino, O_RDONLY);
+    set_mode(0644);
+    assert_string_equal(shown(&w.b), "644 0:0 0");
+    pair_end(&w);
+}
+
+static void *repeat_chown(void *arg UNUSED)
+{
+    change(OWNER, (struct volume_attr){.uid = user.uid, .gid = 8});
+    return NULL;
+}
+
+static bool has_claimants(struct vnode *vn)
+{
+    pthread_mutex_lock(&vn->lock);
+    const bool has = vn->claimants > 0;
+    pthread_mutex_unlock(&vn->lock);
+    return has;
+}
+
+TEST(so_it_does_if_the_repeated_chown_has_waited_for_the_flush_that_failed)
+{
+    pthread_t thread;
+    begin(0600);
+    set_all();
+    T_OK(vnode_claim(w.f->vn));
+    assert_int_equal(pthread_create(&thread, NULL, repeat_chown, NULL), 0);
+    T_EVENTUALLY(has_claimants(w.f->vn));
+    fake_full(w.k, true);
+    T_ERRNO(ENOSPC, vnode_flush(w.f->vn, FLUSH_MODIFY));
+    fake_full(w.k, false);
+    vnode_release(w.f->vn);
+    pthread_join(thread, NULL);
+    set_mode(0644);
+    assert_string_equal(shown(&w.b), "644 1000:8 0");
+    pair_end(&w);
+}
+
+TEST(a_chown_that_fails_for_somebody_else_does_not_allow_the_writers_chmod)
+{
+    begin(0600);
+    set_all();
+    lose_unnoticed();
+    struct volume_attr a = {.uid = 5, .gid = 6};
+    fake_fail_write(w.a.client, 1, -ERR_NO_SPACE);
+    T_ERRNO(ENOSPC, volume_setattr(w.a.v, w.ino, &root, OWNER, &a, &a));
+    a = (struct volume_attr){.mode = 04755};
+    T_ERRNO(EIO, volume_setattr(w.a.v, w.ino, &writer, VOLUME_MODE, &a, &a));
+    assert_string_equal(shown(&w.b), "600 0:0 0");
+    pair_end(&w);
+}
+
 TEST(a_flush_that_is_repeated_although_it_had_landed_keeps_the_mtime)
 {
     begin(0600);
