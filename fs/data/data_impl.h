@@ -137,7 +137,7 @@ bool vnode_buffer_setattr(struct vnode *vn, const struct setattr *s);
 void vnode_end_pending_attrs(struct vnode *vn, const struct pending_attrs *p, int error);
 /* With vnode.lock held: VOLUME_UID and VOLUME_GID, if a change of them is buffered or lost. */
 unsigned vnode_unstored_owners(const struct vnode *vn);
-/* Before a setattr. Its caller hears what becomes of the owners that it sets, so their earlier loss no longer counts. */
+/* After a setattr has set these fields, or after the last close: the loss of an earlier chown no longer counts. */
 void vnode_forget_lost_owners(struct vnode *vn, unsigned which);
 /* For the holder of the flush slot: whether s sets a mode that was meant for owners whose chown is lost. */
 bool vnode_misses_chown(struct vnode *vn, const struct setattr *s);

@@ -57,8 +57,10 @@ void file_destroy(struct volume_file *f)
     if (rewriter && !inode_has_buffers(vn->v, vn->ino))
         rollback_discard(vn); /* the new contents are complete, even if they are empty */
     pthread_mutex_lock(&vn->v->lock);
-    vn->opens--;
+    const bool is_last = --vn->opens == 0;
     pthread_mutex_unlock(&vn->v->lock);
+    if (is_last)
+        vnode_forget_lost_owners(vn, VOLUME_UID | VOLUME_GID);
     pthread_mutex_lock(&vn->lock);
     vnode_retire_if_lost(vn);
     pthread_mutex_unlock(&vn->lock);

@@ -170,7 +170,8 @@ void vnode_forget_lost_owners(struct vnode *vn, unsigned which)
 /* The writer has seen its chown succeed. Its chmod would open the file to the wrong group, or make it setuid root. */
 bool vnode_misses_chown(struct vnode *vn, const struct setattr *s)
 {
-    return (s->which & (VOLUME_MODE | VOLUME_ACL)) && vn->lost_owners && vnode_opens(vn);
+    return (s->which & (VOLUME_MODE | VOLUME_ACL)) && (vn->lost_owners & ~s->which) &&
+           vnode_opens(vn);
 }
 
 /* --- joining ---------------------------------------------------------------------------------- */
@@ -245,6 +246,7 @@ bool vnode_buffer_setattr(struct vnode *vn, const struct setattr *s)
         vnode_note_writer(vn);
         vn->dirty.touch = true;
         vn->touched_ns = clock_wall_ns();
+        vn->lost_owners &= ~s->which; /* under this lock, because the buffer may be lost again */
         vnode_save(vn);
     }
     pthread_mutex_unlock(&vn->lock);

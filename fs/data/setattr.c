@@ -324,10 +324,11 @@ static int touch_later(struct vnode *vn, const struct setattr *s, struct inode *
 static int vnode_setattr(struct vnode *vn, struct setattr s, struct volume_attr *ret)
 {
     struct inode n;
-    vnode_forget_lost_owners(vn, s.which);
     int rc = touch_later(vn, &s, &n);
-    if (rc == 0)
+    if (rc == 0) {
+        vnode_forget_lost_owners(vn, s.which);
         inode_show(vn->v, &n, ret);
+    }
     if (rc <= 0)
         return rc;
     rc = vnode_claim(vn);
@@ -361,6 +362,7 @@ static int vnode_setattr(struct vnode *vn, struct setattr s, struct volume_attr 
         volume_thread_session(0);
     }
     if (rc == 0) {
+        vnode_forget_lost_owners(vn, s.which);
         /* Written since the flush, by others in this mount. */
         pthread_mutex_lock(&vn->lock);
         n.size = vnode_size(vn, n.size);
