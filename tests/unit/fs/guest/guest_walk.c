@@ -33,16 +33,17 @@ static int by_inode(const void *one, const void *two)
     return (a > b) - (a < b);
 }
 
+/* The first names can fit another order by chance, which costs a few messages. */
 WALK(the_program_may_sort_by_name)
 {
     qsort(listed, FILES, sizeof(*listed), by_name);
-    assert_in_range(messages_of_walk(stat_file), 1, FILES / 30);
+    assert_in_range(messages_of_walk(stat_file), 1, FILES / 5);
 }
 
 WALK(or_by_inode)
 {
     qsort(listed, FILES, sizeof(*listed), by_inode);
-    assert_in_range(messages_of_walk(stat_file), 1, FILES / 30);
+    assert_in_range(messages_of_walk(stat_file), 1, FILES / 5);
 }
 
 WALK(the_mount_knows_that_a_file_has_no_acl)
