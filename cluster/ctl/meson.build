@@ -11,6 +11,7 @@ ctl_dump_lib = static_library('ctl_dump',
 ctl_dump_dep = declare_dependency(link_with: ctl_dump_lib, include_directories: root,
   dependencies: [survey_dep, kv_dep, raft_dep, store_dep, base_dep])
 
+subdir('join')
 subdir('remote')
 subdir('roll')
 
@@ -27,12 +28,10 @@ raftfsctl = executable('raftfsctl',
   'init_from_ssh.c',
   'cmd_set.c', 'cmd_upgrade.c',
   'await_applied.c', 'cert_name.c', 'known_certs.c', 'lockout.c',
-  'join/cmd_join.c', 'join/deploy.c', 'join/fstab.c', 'join/init_ssh.c', 'join/join.c', 'join/subprocess.c',
-  'join/boot_mounts.c', 'join/cmd_fstab.c', 'join/mount_point.c', 'join/remote_join.c', 'join/units.c',
   'placement/balance.c', 'placement/change.c', 'placement/cmd_balance.c', 'placement/cmd_config.c',
   'placement/cmd_group.c', 'placement/homes.c', 'placement/manual_mode.c', 'placement/moves_await.c',
   'placement/rebalance.c', 'placement/rebalance_auto.c', 'placement/rehome.c', 'placement/vacate.c',
-  'rescue/cmd_rescue.c', ctl_remote_sources, ctl_roll_sources,
+  'rescue/cmd_rescue.c', ctl_join_sources, ctl_remote_sources, ctl_roll_sources,
   include_directories: root, implicit_include_directories: false,
   dependencies: [activity_dep, setup_dep, ctl_dump_dep, backup_dep, mr_dep, fs_dep, survey_dep, client_dep, base_dep, version_dep, libmount],
   install: true, install_dir: get_option('sbindir'))
