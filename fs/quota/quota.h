@@ -85,6 +85,7 @@ struct quota_report {
     char *path;
     uint32_t uid;     /* of the directory */
     bool public_path; /* every user can find the path by listing directories */
+    bool keep_path;   /* set by the caller, in `before`: quota_list copies the path, and saves its requests */
     GArray *users;    /* struct quota_user, sorted; empty unless it counts users */
 };
 /* All quotas (struct quota_report), sorted by path; the caller unrefs the array. `before` is NULL, or an earlier

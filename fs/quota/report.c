@@ -208,7 +208,7 @@ static void set_path(struct listing *l, const GArray *before, bool *timed_out,
     const struct quota_report *earlier = find_earlier(before, r->record.number);
     uint64_t began_ns = clock_mono_ns();
     l->speculative = earlier != NULL;
-    if (!*timed_out && find_path(l, r))
+    if (!*timed_out && !(earlier && earlier->keep_path) && find_path(l, r))
         return;
     *timed_out |= clock_mono_ns() - began_ns >= QUOTA_PATIENCE_MS * UINT64_C(1000000);
     r->path = earlier ? g_strdup(earlier->path) : g_strdup_printf("#%" PRIu64, r->record.dir);
