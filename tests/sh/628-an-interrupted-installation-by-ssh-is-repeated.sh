@@ -43,7 +43,8 @@ ctl $add
 is_installed 2
 
 say "ssh gets only the timeouts that the user has not set, although BatchMode gives one a default"
-printf '#!/bin/sh\n/usr/bin/ssh -G "$@" >/root/settings\nexec /usr/bin/ssh "$@"\n' >"$shared/ssh" && chmod +x "$shared/ssh"
+printf '#!/bin/sh\ncase $* in *join) /usr/bin/ssh -G "$@" >/root/settings ;; esac\nexec /usr/bin/ssh "$@"\n' >"$shared/ssh" &&
+    chmod +x "$shared/ssh"
 timeouts() {
     on 1 "RAFTFS_SSH='/run/work/ssh -oBatchMode=yes'" raftfsctl $add >ctl.log 2>&1 || fail "cert add"
     on 1 grep -e ^connecttimeout -e ^serveraliveinterval /root/settings | sort | xargs

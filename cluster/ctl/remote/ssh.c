@@ -2,6 +2,7 @@
 #include "cluster/ctl/remote/ssh.h"
 
 #include <stdlib.h>
+#include "cluster/ctl/remote/ssh_master.h"
 
 enum { STATUS_SSH_FAILED = 255 };
 
@@ -13,13 +14,12 @@ enum { STATUS_SSH_FAILED = 255 };
 #define BEGIN "<raftfs-script>"
 #define END   "</raftfs-script>"
 
-/* By default ssh waits for ever for a machine that has died. Options would override the user's configuration, so ssh
- * is asked which are unset. Another program may not know these options. */
-static void add_timeouts(GStrvBuilder *builder, char **program, const char *destination)
+/* Returns the output of `ssh -G`, or an empty text. Another program may not know that option. */
+static char *settings_of(char **program, const char *destination)
 {
     g_autofree char *name = g_path_get_basename(program[0]);
     if (!g_str_equal(name, "ssh"))
-        return;
+        return g_strdup("");
     g_autoptr(GStrvBuilder) query = g_strv_builder_new();
     /* With BatchMode, Debian's ssh reports an unset interval as 300 seconds. The first option wins. */
     g_strv_builder_add_many(query, program[0], "-oBatchMode=no", NULL);
@@ -29,12 +29,45 @@ static void add_timeouts(GStrvBuilder *builder, char **program, const char *dest
     g_autoptr(GString) settings = g_string_new(NULL);
     g_autoptr(GString) ignored = g_string_new(NULL);
     const struct subprocess_io io = {.output = settings, .errors = ignored};
-    if (subprocess_run_io((const char *const *)argv, &io, NULL) != 0)
-        return;
-    if (strstr(settings->str, "\nconnecttimeout none\n"))
-        g_strv_builder_add(builder, "-oConnectTimeout=60");
-    if (strstr(settings->str, "\nserveraliveinterval 0\n"))
-        g_strv_builder_add(builder, "-oServerAliveInterval=15");
+    return g_strdup(subprocess_run_io((const char *const *)argv, &io, NULL) == 0 ? settings->str
+                                                                                 : "");
+}
+
+/* What we add to the calls of ssh for one destination. */
+struct login {
+    char **options;
+    bool hides_proxy_errors; /* ssh discards them if it is to leave a master */
+};
+
+/* Options would override the user's configuration, so they only set what that leaves unset. */
+static struct login *login_create(char **program, const char *destination)
+{
+    struct login *l = g_new0(struct login, 1);
+    g_autofree char *settings = settings_of(program, destination);
+    g_autoptr(GStrvBuilder) options = g_strv_builder_new();
+    /* By default ssh waits for ever for a machine that has died. */
+    if (strstr(settings, "\nconnecttimeout none\n"))
+        g_strv_builder_add(options, "-oConnectTimeout=60");
+    if (strstr(settings, "\nserveraliveinterval 0\n"))
+        g_strv_builder_add(options, "-oServerAliveInterval=15");
+    if (strstr(settings, "\ncontrolmaster ") && !strstr(settings, "\ncontrolpath ")) {
+        ssh_master_add_options(program[0], options);
+        l->hides_proxy_errors =
+            strstr(settings, "\nproxyjump ") || strstr(settings, "\nproxycommand ");
+    }
+    l->options = g_strv_builder_end(options);
+    return l;
+}
+
+/* It lives as long as the process, like its master. */
+static const struct login *login_of(char **program, const char *destination)
+{
+    static GHashTable *logins;
+    if (!logins)
+        logins = g_hash_table_new(g_str_hash, g_str_equal);
+    if (!g_hash_table_contains(logins, destination))
+        g_hash_table_insert(logins, g_strdup(destination), login_create(program, destination));
+    return g_hash_table_lookup(logins, destination);
 }
 
 int ssh_run_command(const char *destination, const char *const *command,
@@ -44,9 +77,10 @@ int ssh_run_command(const char *destination, const char *const *command,
     g_auto(GStrv) program = NULL;
     if (!g_shell_parse_argv(chosen && chosen[0] ? chosen : "ssh", NULL, &program, NULL))
         return errmsg_set(msg, -ERR_CONFIG, "RAFTFS_SSH: expected a command such as `ssh -p 2222`");
+    const struct login *login = login_of(program, destination);
     g_autoptr(GStrvBuilder) builder = g_strv_builder_new();
     g_strv_builder_addv(builder, (const char **)program);
-    add_timeouts(builder, program, destination);
+    g_strv_builder_addv(builder, (const char **)login->options);
     g_strv_builder_add_many(builder, "-T", "--", destination, NULL);
     if (strchr(destination, '@') && !g_str_has_prefix(destination, "root@"))
         g_strv_builder_add_many(builder, "sudo", "-n", NULL);
@@ -55,7 +89,9 @@ int ssh_run_command(const char *destination, const char *const *command,
 
     const int status = subprocess_run_io((const char *const *)argv, io, msg);
     if (status == STATUS_SSH_FAILED)
-        return errmsg_set(msg, -ERR_UNREACHABLE, "ssh cannot reach it, or cannot log in");
+        return errmsg_set(
+            msg, -ERR_UNREACHABLE, "ssh cannot reach it, or cannot log in%s",
+            login->hides_proxy_errors ? " (run ssh yourself to see the errors of its proxy)" : "");
     return status;
 }
 

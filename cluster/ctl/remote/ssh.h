@@ -4,7 +4,8 @@
  *
  * A destination is "[USER@]HOST", reached by $RAFTFS_SSH or ssh, with `sudo -n` if USER is not root. NULL is this
  * machine, to which nobody logs in. The calls block, and the script shares our standard error.
- * It has /usr/local in its PATH and the C locale, and must print less than 60 KiB.
+ * It has /usr/local in its PATH and the C locale, and must print less than 60 KiB. The calls for one destination share a
+ * login (ssh_master.h), unless the user's configuration has a ControlPath. Main thread only.
  */
 #pragma once
 
