@@ -542,6 +542,10 @@ enum snapshot_op {
  * for one piece, from `cursor` on (empty: the first); `next` is empty after the last piece. */
 #define SNAPSHOT_USAGE_FIELDS(F, L)       F(U16, shard) F(BYTES, numbers) F(BYTES, cursor)
 #define SNAPSHOT_USAGE_REPLY_FIELDS(F, L) F(U16, status) F(U64, bytes) F(BYTES, next)
+/* Likewise, from LEVEL_11 on: all that these snapshots hold, added up by the first `prefix` bytes of the keys. */
+#define HISTORY_LIST_FIELDS(F, L) F(U16, shard) F(BYTES, numbers) F(BYTES, cursor) F(U8, prefix)
+#define HISTORY_SUMS_FIELDS(F, L)                                                                  \
+    F(U16, status) F(BYTES, next) L(history_sum, sums, SCAN_ENTRIES_MAX)
 
 /* A moment of all groups (cluster/node/moment.h); `name` is the moment's. HOLD: the
  * group's leader logs no new change of keys from now on, or again (let_go, answered by STATUS). HELD:

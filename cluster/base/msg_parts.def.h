@@ -200,6 +200,8 @@ enum { ROW_THERE = 0, ROW_GONE = 1, ROW_DAMAGED = 2 };
 #define AWAITED_GROUP_FIELDS(F, L) F(U64, client) F(U32, gid)
 /* snapshot: the number of one that has the lost value under this key; 0: the key has it now. */
 #define LOST_KEY_FIELDS(F, L) F(BYTES, key) F(U64, snapshot)
+/* The old values of the keys that begin with `prefix`, for which `snapshot` is the newest that has them. */
+#define HISTORY_SUM_FIELDS(F, L) F(BYTES, prefix) F(U64, snapshot) F(U64, bytes)
 
 /* Who reaches a node only through `via`: another node, or (node 0) the client with this name. */
 #define DETOUR_REPORT_FIELDS(F, L) F(U32, node) F(U32, via) F(BYTES, name)
@@ -271,6 +273,7 @@ enum { ROW_THERE = 0, ROW_GONE = 1, ROW_DAMAGED = 2 };
     X(recall_number, RECALL_NUMBER_FIELDS)                                                         \
     X(recalled_key, RECALLED_KEY_FIELDS)                                                           \
     X(lost_key, LOST_KEY_FIELDS)                                                                   \
+    X(history_sum, HISTORY_SUM_FIELDS)                                                             \
     X(txid, TXID_FIELDS)                                                                           \
     X(decide_vote, DECIDE_VOTE_FIELDS)                                                             \
     X(moment_view, MOMENT_VIEW_FIELDS)

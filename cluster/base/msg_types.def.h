@@ -114,6 +114,8 @@
     X(snapshot_mark, 190, SNAPSHOT_MARK_FIELDS)                                                    \
     X(snapshot_usage, 191, SNAPSHOT_USAGE_FIELDS)                                                  \
     X(snapshot_usage_reply, 192, SNAPSHOT_USAGE_REPLY_FIELDS)                                      \
+    X(history_list, 193, HISTORY_LIST_FIELDS)                                                      \
+    X(history_sums, 194, HISTORY_SUMS_FIELDS)                                                      \
     X(moment_hold, 101, MOMENT_HOLD_FIELDS)                                                        \
     X(moment_held, 102, MOMENT_HELD_FIELDS)                                                        \
     X(moment_mark, 103, MOMENT_MARK_FIELDS)                                                        \

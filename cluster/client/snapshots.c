@@ -139,3 +139,17 @@ int snapshots_usage(struct client *c, const uint64_t *numbers, unsigned n,
         *ret_bytes = sum;
     return err;
 }
+
+int snapshots_history(struct client *c, const struct msg_history_list *request, struct arena *a,
+                      struct msg_history_sums *ret, struct errmsg *msg)
+{
+    struct client_call *call CLEANUP(call_destroy) = leader_call(c, MSG_history_sums);
+
+    call->shard = request->shard;
+    call_aim(c, call);
+    FRAME(&call->frame, history_list, call->ticket.id, request);
+    int err = run(c, call, UNASKED_MS, NULL, msg);
+    if (err == 0 && dec_history_sums(arena_copy(a, buf_bytes(call->reply)), a, ret) < 0)
+        return refusal_set(msg, -ERR_INVALID, 0, BYTES_NONE);
+    return err;
+}

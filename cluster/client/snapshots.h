@@ -41,3 +41,7 @@ NODISCARD int snapshots_renew(struct client *c, uint64_t number, struct client_c
 NODISCARD int snapshots_usage(struct client *c, const uint64_t *numbers, unsigned n,
                               struct client_cancel *cancel, uint64_t *ret_bytes,
                               struct errmsg *msg);
+
+/* One piece of what snapshots hold in a shard. `ret` lies in the arena. It needs LEVEL_11. */
+NODISCARD int snapshots_history(struct client *c, const struct msg_history_list *request,
+                                struct arena *a, struct msg_history_sums *ret, struct errmsg *msg);

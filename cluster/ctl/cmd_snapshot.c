@@ -1,14 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* raftfsctl snapshot: take, list, remove, schedule. Group 0's leader does the work. */
+/* raftfsctl snapshot: take, list, usage, remove, schedule. Group 0's leader does the work. */
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include "cluster/base/clock.h"
+#include "cluster/base/level.h"
 #include "cluster/base/text/key_text.h"
 #include "cluster/base/text/nearest.h"
 #include "cluster/client/snapshots.h"
+#include "cluster/ctl/activity_view.h"
 #include "cluster/ctl/commands.h"
 #include "cluster/ctl/ctl_survey.h"
+#include "cluster/ctl/snapshot_owners.h"
 #include "cluster/survey/records.h"
 #include "cluster/survey/snapshot_list.h"
 
@@ -65,6 +68,45 @@ static int run_list(struct job *j)
     j->list.held_bytes = snapshots_held_bytes(nodes, answers_nodes(&answers, nodes));
     snapshot_list_text(&j->list, j->text);
     snapshot_list_json(&j->list, NULL, &j->json);
+    return CTL_OK;
+}
+
+/* --- usage ------------------------------------------------------------------------------------ */
+
+static void add_owner(struct job *j, const struct snapshot_owner *o)
+{
+    struct arena a CLEANUP(arena_finish) = {0};
+    const char *snapshot = snapshot_by_number(&j->list.catalog, o->snapshot)->name;
+    const bool is_known = o->uid != OWNER_UNKNOWN;
+    const char *user = is_known ? actor_user(&a, &(struct actor){.uid = o->uid}) : "(no file)";
+    char size[SIZE_TEXT];
+    g_string_append_printf(j->text, "%-16s %9s  %s\n", user ? user : arena_printf(&a, "%u", o->uid),
+                           size_text(o->bytes, size), snapshot);
+    json_open(&j->json, NULL, '{');
+    json_number_or_null(&j->json, "uid", is_known, o->uid);
+    json_number(&j->json, "bytes", o->bytes);
+    json_string(&j->json, "snapshot", snapshot);
+    json_close(&j->json, '}');
+}
+
+static int run_usage(struct job *j)
+{
+    g_autoptr(GArray) owners = g_array_new(FALSE, FALSE, sizeof(struct snapshot_owner));
+    struct errmsg msg;
+    if (!connect_and_list(j) || !ctl_has_level(j->ctl, j->client, LEVEL_11, "snapshot usage"))
+        return CTL_FAILED;
+    if (snapshot_owners(j->client, &j->list.catalog, owners, &msg) < 0)
+        return ctl_error("snapshot usage: %s", msg.text);
+    if (owners->len > 0)
+        g_string_append_printf(j->text, "%-16s %9s  %s\n", "USER", "HELD", "MOST IN");
+    else
+        g_string_append(j->text, "no snapshot holds removed or overwritten data\n");
+    json_open(&j->json, NULL, '{');
+    json_open(&j->json, "owners", '[');
+    for (guint i = 0; i < owners->len; i++)
+        add_owner(j, &g_array_index(owners, struct snapshot_owner, i));
+    json_close(&j->json, ']');
+    json_close(&j->json, '}');
     return CTL_OK;
 }
 
@@ -195,6 +237,7 @@ static const struct verb {
 } verbs[] = {
     {"take", " NAME", 1, 1, run_take},
     {"list", "", 0, 0, run_list},
+    {"usage", "", 0, 0, run_usage},
     {"remove", " [--dry-run] NAME...", 1, INT_MAX, run_remove},
     {"schedule", " [PERIOD=N... | off]", 0, PERIODS, run_schedule},
 };
@@ -212,7 +255,8 @@ static const struct verb *find_verb(const char *word)
     if (near)
         (void)ctl_usage("snapshot: unknown verb \"%s\": did you mean %s?", word, near);
     else
-        (void)ctl_usage("snapshot: expected take, list, remove or schedule, not \"%s\"", word);
+        (void)ctl_usage("snapshot: expected take, list, usage, remove or schedule, not \"%s\"",
+                        word);
     return NULL;
 }
 

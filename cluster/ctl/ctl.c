@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include "cluster/base/clock.h"
 #include "cluster/base/level.h"
 #include "cluster/base/text/command_line.h"
 #include "cluster/base/text/nearest.h"
@@ -213,4 +214,19 @@ struct client *ctl_connect(struct ctl *ctl, bool probe)
         return NULL;
     }
     return TAKE(c);
+}
+
+bool ctl_has_level(const struct ctl *ctl, struct client *c, unsigned level, const char *what)
+{
+    constexpr unsigned poll_us = 100000;
+    const uint64_t deadline_ns = clock_deadline(ctl->timeout_s * UINT64_C(1000));
+    while (client_level(c) < level && clock_mono_ns() < deadline_ns &&
+           client_probe(c, ctl->timeout_s * 1000, NULL) == 0)
+        g_usleep(poll_us);
+    if (client_level(c) >= level)
+        return true;
+    (void)ctl_error("%s needs feature level %u, but the cluster is at %u; "
+                    "`raftfsctl upgrade` shows why",
+                    what, level, client_level(c));
+    return false;
 }

@@ -53,3 +53,6 @@ char *ctl_cluster_dir(const struct ctl *ctl);
  * CTL_FAILED. */
 struct client *ctl_connect(struct ctl *ctl, bool probe);
 DEFINE_CLEANUP(struct client *, client_destroy)
+/* False: the cluster is below this level, and that was printed. `what` begins that line. It waits for the timeout,
+ * because a new cluster needs a moment to reach its level. */
+bool ctl_has_level(const struct ctl *ctl, struct client *c, unsigned level, const char *what);

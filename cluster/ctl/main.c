@@ -144,6 +144,7 @@ static const struct ctl_command commands[] = {
     {"snapshot", "VERB ...", "take, list, remove and schedule snapshots",
      "snapshot take NAME                    of all files; users find it in DIR/.snap/NAME\n"
      "snapshot list                         also shows how much space they hold together\n"
+     "snapshot usage                        whose removed or overwritten data they hold\n"
      "snapshot remove [--dry-run] NAME...   --dry-run only shows how much that would free\n"
      "snapshot schedule [PERIOD=N... | off] show the schedule, or keep the last N hourly, daily,\n"
      "                                      weekly or monthly snapshots; e.g. hourly=24 daily=30",

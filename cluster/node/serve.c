@@ -108,6 +108,7 @@ static const struct request_kind kinds[] = {
     {MSG_snapshot_remove, ANYONE, false, serve_snapshot_remove, read_snapshot_remove},
     {MSG_snapshot_renew, ANYONE, false, serve_snapshot_renew, read_snapshot_renew},
     {MSG_snapshot_usage, ANYONE, false, serve_snapshot_usage},
+    {MSG_history_list, ANYONE, false, serve_history_list},
     {MSG_snapshot_probe, MAY(ROLE_NODE), true, serve_snapshot_probe},
     {MSG_snapshot_hold, MAY(ROLE_NODE), true, serve_snapshot_hold},
     {MSG_snapshot_mark, MAY(ROLE_NODE), true, serve_snapshot_mark},

@@ -135,7 +135,7 @@ void health_snapshots(const struct health_view *v, bool disk_is_short, GArray *r
     if (c->n > 0 && disk_is_short)
         findings_add(ret, HEALTH_DEGRADED, "snapshots-hold-space", 0,
                      "%s, and removing a file frees no space while a snapshot has it; see "
-                     "raftfsctl snapshot list, and snapshot remove --dry-run NAME",
+                     "raftfsctl snapshot usage, and snapshot remove --dry-run NAME",
                      held->str);
     else if (c->n > 0 || l->held_bytes > 0)
         findings_add(ret, HEALTH_WELL, "snapshots", 0, "%s", held->str);

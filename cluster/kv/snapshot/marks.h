@@ -49,15 +49,23 @@ uint64_t kv_take_copied(struct kv *kv);
 NODISCARD int kv_read_at(struct kv *kv, struct prefetch *p, uint64_t snapshot,
                          const struct msg_txn *t, struct arena *a, struct msg_txn_reply *ret);
 
-/* What dropping these marks would free in a shard: the old values that one of them sees, and no other
- * mark does. One call looks at about SWEEP_VALUES of them. */
-struct kv_held {
-    uint64_t bytes;    /* as in kv_history_bytes, of this call alone */
-    struct bytes next; /* the cursor for the next call, in the arena; empty: that was all */
+/* What some marks hold in a shard. One call looks at about SWEEP_VALUES old values. */
+struct kv_held_query {
+    unsigned shard;
+    const uint64_t *snapshots;
+    size_t n;
+    struct bytes cursor; /* the first is empty */
+    size_t prefix;       /* by so many bytes of the keys kv_held.sums are grouped; 0: no sums */
 };
-/* The first cursor is empty. `p` as above. -ERR_WRONG_GROUP, -ERR_INVALID, -ERR_IO, -ERR_CORRUPT. */
-NODISCARD int kv_history_held(struct kv *kv, struct prefetch *p, unsigned shard,
-                              const uint64_t *snapshots, size_t n, struct bytes cursor,
+/* Of one call alone, in the arena. Bytes count as in kv_history_bytes. */
+struct kv_held {
+    uint64_t bytes; /* what dropping the marks would free: one of them sees it, and no other mark */
+    struct history_sum *sums; /* all that one of them sees */
+    uint32_t n_sums;
+    struct bytes next; /* the cursor for the next call; empty: that was all */
+};
+/* `p` as above. -ERR_WRONG_GROUP, -ERR_INVALID, -ERR_IO, -ERR_CORRUPT. */
+NODISCARD int kv_history_held(struct kv *kv, struct prefetch *p, const struct kv_held_query *q,
                               struct arena *a, struct kv_held *ret);
 
 /* Reads the whole shard and checks its references, counts and history; for tests. 0, or -ERR_CORRUPT

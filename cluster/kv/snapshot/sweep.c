@@ -104,48 +104,90 @@ int kv_try_sweep_inputs(struct kv *kv, struct prefetch *p, unsigned shard)
 struct tally {
     struct shard_marks named, others;
     uint64_t bytes;
+    size_t prefix;
+    GArray *sums;
+    struct arena *arena;
 };
 
-static int tally_row(void *arg, struct bytes key UNUSED, struct bytes row)
+/* A piece ends behind a row, and each mark sees at most one of its old values. */
+static_assert(SWEEP_VALUES + SNAPSHOTS_MAX <= SCAN_ENTRIES_MAX);
+
+static void add_to_sums(struct tally *t, struct bytes key, const struct old_value *old)
+{
+    struct bytes prefix = layout_client_key(t->arena, key);
+    unsigned newest = t->named.n - 1;
+
+    prefix.n = MIN(prefix.n, t->prefix);
+    while (!old_value_is_at(old, t->named.all[newest].counter))
+        newest--;
+    const struct history_sum sum = {prefix, t->named.all[newest].snapshot,
+                                    old_value_bytes(&old->value)};
+    for (guint i = t->sums->len; i > 0; i--) {
+        struct history_sum *s = &g_array_index(t->sums, struct history_sum, i - 1);
+
+        if (!bytes_eq(s->prefix, prefix))
+            break;
+        if (s->snapshot == sum.snapshot) {
+            s->bytes += sum.bytes;
+            return;
+        }
+    }
+    g_array_append_val(t->sums, sum);
+}
+
+static int tally_row(void *arg, struct bytes key, struct bytes row)
 {
     struct tally *t = arg;
     struct old_value old;
     int n = 0, more;
 
     for (; (more = old_value_next(&row, &old)) > 0; n++) {
-        if (shard_marks_see(&t->named, &old) && !shard_marks_see(&t->others, &old))
+        if (!shard_marks_see(&t->named, &old))
+            continue;
+        if (!shard_marks_see(&t->others, &old))
             t->bytes += old_value_bytes(&old.value);
+        if (t->prefix > 0)
+            add_to_sums(t, key, &old);
     }
     return more < 0 ? more : n;
 }
 
-static void tally_init(struct tally *t, const struct shard_marks *m, const uint64_t *snapshots,
-                       size_t n)
+static void tally_init(struct tally *t, const struct shard_marks *m, const struct kv_held_query *q,
+                       struct arena *a)
 {
-    *t = (struct tally){0};
+    *t = (struct tally){.prefix = q->prefix,
+                        .sums = g_array_new(false, false, sizeof(struct history_sum)),
+                        .arena = a};
     for (unsigned i = 0; i < m->n; i++) {
         size_t at = 0;
 
-        while (at < n && snapshots[at] != m->all[i].snapshot)
+        while (at < q->n && q->snapshots[at] != m->all[i].snapshot)
             at++;
-        shard_marks_add(at < n ? &t->named : &t->others, m->all[i]);
+        shard_marks_add(at < q->n ? &t->named : &t->others, m->all[i]);
     }
 }
 
-int kv_history_held(struct kv *kv, struct prefetch *p, unsigned shard, const uint64_t *snapshots,
-                    size_t n, struct bytes cursor, struct arena *a, struct kv_held *ret)
+static void tally_finish(struct tally *t)
+{
+    shard_marks_finish(&t->named);
+    shard_marks_finish(&t->others);
+    g_array_unref(t->sums);
+}
+
+int kv_history_held(struct kv *kv, struct prefetch *p, const struct kv_held_query *q,
+                    struct arena *a, struct kv_held *ret)
 {
     struct bytes next = BYTES_NONE;
     struct tally t;
 
     if (kv->broken)
         return kv->broken;
-    if (shard >= kv->shards || cursor.n > KEY_MAX)
+    if (q->shard >= kv->shards || q->cursor.n > KEY_MAX)
         return -ERR_INVALID;
-    if (!shard_served(kv_shard(kv, shard)))
+    if (!shard_served(kv_shard(kv, q->shard)))
         return -ERR_WRONG_GROUP;
     if (p) {
-        const struct fetch_range range = read_set_of_sweep(a, shard, cursor);
+        const struct fetch_range range = read_set_of_sweep(a, q->shard, q->cursor);
 
         prefetch_range(p, &kv->round.source, &range);
         if (p->n_pending > 0)
@@ -153,12 +195,15 @@ int kv_history_held(struct kv *kv, struct prefetch *p, unsigned shard, const uin
         round_try_begin(&kv->round, p); /* so that the walk uses the fetched rows */
         (void)round_try_may_wait(&kv->round);
     }
-    tally_init(&t, &kv->marks[shard], snapshots, n);
-    int err = t.named.n > 0 ? walk(kv, shard, cursor, tally_row, &t, a, &next) : 0;
+    tally_init(&t, &kv->marks[q->shard], q, a);
+    int err = t.named.n > 0 ? walk(kv, q->shard, q->cursor, tally_row, &t, a, &next) : 0;
     round_try_end(&kv->round);
-    shard_marks_finish(&t.named);
-    shard_marks_finish(&t.others);
-    if (!err)
-        *ret = (struct kv_held){t.bytes, next};
+    if (!err) {
+        *ret = (struct kv_held){t.bytes, arena_array(a, t.sums->len, sizeof(*ret->sums)),
+                                t.sums->len, next};
+        for (guint i = 0; i < t.sums->len; i++)
+            ret->sums[i] = g_array_index(t.sums, struct history_sum, i);
+    }
+    tally_finish(&t);
     return err;
 }

@@ -265,36 +265,60 @@ const struct replica_part reclaim_part = {
 
 /* --- sizes ------------------------------------------------------------------------------------ */
 
-int serve_snapshot_usage(struct conn *c, uint64_t id, struct bytes body)
+/* Serves both kinds of request about a shard's history; `type` says which. */
+static int answer_held(struct conn *c, uint64_t id, unsigned type, struct bytes body,
+                       const struct msg_history_list *m)
 {
     struct node *n = c->node;
-    struct msg_snapshot_usage m;
     uint64_t numbers[SNAPSHOTS_MAX];
     struct kv_held held;
 
-    if (dec_snapshot_usage(body, &n->scratch, &m) < 0)
-        return MALFORMED;
-    size_t count = m.numbers.n / 8;
-    if (m.shard >= n->config.shards || m.numbers.n % 8 != 0 || count > SNAPSHOTS_MAX)
+    size_t count = m->numbers.n / 8;
+    if (m->shard >= n->config.shards || m->numbers.n % 8 != 0 || count > SNAPSHOTS_MAX)
         return -ERR_INVALID;
-    struct group *g = route_shard_group(n, m.shard);
+    struct group *g = route_shard_group(n, m->shard);
     if (!g)
-        return route_elsewhere(c, id, m.shard);
+        return route_elsewhere(c, id, m->shard);
     if (!group_is_leader(g) || !g->leading) {
         group_refuse(g, c, id);
         return 0;
     }
     for (size_t i = 0; i < count; i++)
-        numbers[i] = get_le64(m.numbers.p + 8 * i);
-    int err = kv_history_held(g->kv, cold_read_prefetch(g), m.shard, numbers, count, m.cursor,
-                              &n->scratch, &held);
+        numbers[i] = get_le64(m->numbers.p + 8 * i);
+    const struct kv_held_query query = {m->shard, numbers, count, m->cursor, m->prefix};
+    int err = kv_history_held(g->kv, cold_read_prefetch(g), &query, &n->scratch, &held);
     if (err == STORE_MISS)
-        return cold_read_park_frame(g, c, id, MSG_snapshot_usage, body);
+        return cold_read_park_frame(g, c, id, type, body);
     if (err < 0)
         return err;
-    const struct msg_snapshot_usage_reply reply = {.bytes = held.bytes, .next = held.next};
-    CONN_ANSWER(n, c->token, snapshot_usage_reply, id, &reply);
+    if (type == MSG_snapshot_usage) {
+        const struct msg_snapshot_usage_reply reply = {.bytes = held.bytes, .next = held.next};
+        CONN_ANSWER(n, c->token, snapshot_usage_reply, id, &reply);
+    } else {
+        const struct msg_history_sums reply = {
+            .next = held.next, .sums = held.sums, .n_sums = held.n_sums};
+        CONN_ANSWER(n, c->token, history_sums, id, &reply);
+    }
     return 0;
+}
+
+int serve_snapshot_usage(struct conn *c, uint64_t id, struct bytes body)
+{
+    struct msg_snapshot_usage m;
+
+    if (dec_snapshot_usage(body, &c->node->scratch, &m) < 0)
+        return MALFORMED;
+    return answer_held(c, id, MSG_snapshot_usage, body,
+                       &(struct msg_history_list){m.shard, m.numbers, m.cursor});
+}
+
+int serve_history_list(struct conn *c, uint64_t id, struct bytes body)
+{
+    struct msg_history_list m;
+
+    if (dec_history_list(body, &c->node->scratch, &m) < 0)
+        return MALFORMED;
+    return answer_held(c, id, MSG_history_list, body, &m);
 }
 
 uint32_t reclaim_counters(struct node *n, struct counter *ret, uint32_t count, uint32_t max)

@@ -18,6 +18,7 @@ extern const struct replica_part reclaim_part;
 
 /* For the table of serve.c. */
 NODISCARD int serve_snapshot_usage(struct conn *c, uint64_t id, struct bytes body);
+NODISCARD int serve_history_list(struct conn *c, uint64_t id, struct bytes body);
 
 /* Appends the counters about snapshots to the `count` in ret, up to `max`. Returns the new count. */
 uint32_t reclaim_counters(struct node *n, struct counter *ret, uint32_t count, uint32_t max);

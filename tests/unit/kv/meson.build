@@ -2,7 +2,7 @@
 kv_fixture = static_library('kv_fixture', 'cluster.c', 'cluster_play.c', 'fixture.c', 'marking.c', 'model.c', 'mv.c', 'paged.c', 'ram_store.c', 'snapshot/marks_play.c', '../../sim/serial.c',
   include_directories: root,
   dependencies: [kv_dep, store_mem_dep, t_dep])
-foreach path : ['check', 'cluster_random', 'meta/certs', 'meta/config', 'cost', 'damage_random', 'timestamps', 'delegations', 'space_estimate', 'digest', 'formats', 'meta/groups', 'snapshot/history_bounds', 'listeners', 'lost_keys', 'snapshot/marks', 'snapshot/marks_random', 'meta/met', 'move', 'move_session', 'meta/nodes', 'overlay', 'pages', 'pages_damage', 'random', 'recall', 'retained', 'meta/records', 'meta/revoked', 'session', 'meta/snapshot_catalog', 'state', 'twophase', 'txn', 'view']
+foreach path : ['check', 'cluster_random', 'meta/certs', 'meta/config', 'cost', 'damage_random', 'timestamps', 'delegations', 'space_estimate', 'digest', 'formats', 'meta/groups', 'snapshot/held', 'snapshot/history_bounds', 'listeners', 'lost_keys', 'snapshot/marks', 'snapshot/marks_random', 'meta/met', 'move', 'move_session', 'meta/nodes', 'overlay', 'pages', 'pages_damage', 'random', 'recall', 'retained', 'meta/records', 'meta/revoked', 'session', 'meta/snapshot_catalog', 'state', 'twophase', 'txn', 'view']
   name = path.split('/')[-1]
   test('kv-' + name,
     executable('test_kv_' + name, path + '.c',

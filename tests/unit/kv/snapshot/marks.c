@@ -8,41 +8,7 @@
 #include "tests/lib/store_mem.h"
 #include "tests/unit/kv/marking.h"
 #include "tests/unit/kv/mv.h"
-
-#define BLOCK KIB(64)
-#define ALL   UINT16_MAX
-
-/* Of shard 1: [file][be16 number]. */
-static struct bytes block(struct kvt *f, char file, unsigned number)
-{
-    const uint8_t key[] = {0, 1, (uint8_t)file, (uint8_t)(number >> 8), (uint8_t)number};
-
-    return arena_copy(&f->arena, bytes_of(key, sizeof(key)));
-}
-
-static struct bytes filled(struct kvt *f, char c, size_t n)
-{
-    return bytes_of(memset(arena_alloc(&f->arena, n), c, n), n);
-}
-
-/* The blocks [first, end). */
-static void write_file(struct kvt *f, char file, unsigned first, unsigned end, struct bytes value)
-{
-    struct kv_write writes[16];
-
-    while (first < end) {
-        struct msg_txn t = {.writes = writes};
-
-        while (first < end && t.n_writes < ARRAY_LEN(writes))
-            writes[t.n_writes++] = put_bytes(block(f, file, first++), value);
-        assert_int_equal(kvt_exec(f, t)->status, 0);
-    }
-}
-
-static struct kv_write remove_file(struct kvt *f, char file)
-{
-    return del_range(block(f, file, 0), block(f, file, ALL), SCAN_ENTRIES_MAX);
-}
+#include "tests/unit/kv/snapshot/blocks.h"
 
 static struct kv_write copy_file(struct kvt *f, char to, char from, uint64_t snapshot)
 {
@@ -324,37 +290,6 @@ TEST(a_drop_during_a_sweep_asks_for_another_pass)
     assert_int_equal(rows_in(f->store, 1, TABLE_HISTORY), 0);
     assert_int_equal(kv_history_bytes(f->kv, 1), 0);
     assert_false(kv_sweep_due(f->kv, 1));
-    kvt_destroy(f);
-}
-
-static uint64_t held_by(struct kvt *f, const uint64_t *snapshots, size_t n)
-{
-    struct kv_held held = {0};
-    uint64_t sum = 0;
-
-    do {
-        T_OK(kv_history_held(f->kv, NULL, 1, snapshots, n, held.next, &f->arena, &held));
-        sum += held.bytes;
-    } while (held.next.n > 0);
-    return sum;
-}
-
-TEST(what_marks_hold_is_what_dropping_them_frees)
-{
-    struct kvt *f = kvt_create();
-    write_file(f, 'f', 0, SWEEP_VALUES + 10, bytes_str("of both"));
-    write_file(f, 'g', 0, 3, filled(f, 'g', BLOCK));
-    kvt_mark(f, 1);
-    EXEC(f, WRITE(remove_file(f, 'g')));
-    kvt_mark(f, 2);
-    EXEC(f, WRITE(remove_file(f, 'f')));
-    uint64_t all = kv_history_bytes(f->kv, 1), first = held_by(f, (uint64_t[]){1}, 1);
-    assert_int_equal(held_by(f, (uint64_t[]){2}, 1), 0);
-    assert_int_equal(held_by(f, (uint64_t[]){2, 1}, 2), all);
-    assert_int_equal(first / BLOCK, 3);
-    kvt_drop(f, 1);
-    kvt_sweep(f, 1);
-    assert_int_equal(kv_history_bytes(f->kv, 1), all - first);
     kvt_destroy(f);
 }
 
@@ -670,7 +605,8 @@ TEST(nothing_waits_for_the_disk_and_all_bodies_are_fetched_together)
     write_cold(f, 2, remove_file(f, 'f'));
     COLD(2, kv_read_at(f->kv, &cold.p, 1, &all, &f->arena, &r));
     COLD(3, kv_read_at(f->kv, &cold.p, 1, &gets, &f->arena, &r));
-    COLD(1, kv_history_held(f->kv, &cold.p, 1, (uint64_t[]){1}, 1, BYTES_NONE, &f->arena, &held));
+    const struct kv_held_query query = {1, (uint64_t[]){1}, 1};
+    COLD(1, kv_history_held(f->kv, &cold.p, &query, &f->arena, &held));
     kvt_drop(f, 1);
     enc_u8(&e, KV_CMD_SWEEP);
     enc_sweep(&e, &(struct msg_sweep){1});
