@@ -34,6 +34,7 @@ wait_for 20 refused || fail "values are still written"
 grep -qi "no space" errors || { cat errors; fail "not ENOSPC"; }
 wait_for 20 health_has "1 snapshot holds 67 MB .* removing a file frees no space" || { cat health.out; fail "health"; }
 expect_fail ctl snapshot take more -- "nearly full"
+same "$(ctl snapshot usage --json | jq '.owners[0].bytes / 1000000 | round')" 67 "snapshot usage on a full disk"
 ctl snapshot schedule daily=1 >/dev/null || fail "schedule"
 wait_for 20 health_has "scheduled snapshots have been failing .* nearly full" || { cat health.out; fail "health"; }
 ctl snapshot schedule off >/dev/null || fail "schedule off"
