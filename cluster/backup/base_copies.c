@@ -14,14 +14,17 @@ struct base_file {
 struct base_copies {
     const struct backup_head *base;
     const char *const *paths;
+    const struct backup_key *key;
     struct base_file files[CHAIN_MAX];
 };
 
-struct base_copies *base_copies_create(const struct backup_head *base, const char *const *paths)
+struct base_copies *base_copies_create(const struct backup_head *base, const char *const *paths,
+                                       const struct backup_key *key)
 {
     struct base_copies *b = g_new0(struct base_copies, 1);
     b->base = base;
     b->paths = paths;
+    b->key = key;
     return b;
 }
 
@@ -41,8 +44,8 @@ static struct base_file *find_file(struct base_copies *b, unsigned shard)
     for (unsigned i = 0; i < CHAIN_MAX && b->paths[i]; i++) {
         struct base_file *f = &b->files[i];
         if (!f->stream && f->status == 0)
-            f->status =
-                stream_open(b->paths[i], open(b->paths[i], O_RDONLY | O_CLOEXEC), &f->stream, NULL);
+            f->status = stream_open(b->paths[i], open(b->paths[i], O_RDONLY | O_CLOEXEC), b->key,
+                                    &f->stream, NULL);
         if (!f->stream || stream_head(f->stream)->id != id)
             return NULL;
         stream_seek_copies(f->stream);

@@ -37,7 +37,7 @@ static int open_stream(const struct backup_dir *s, const char *name, struct stre
                        struct errmsg *msg)
 {
     g_autofree char *path = g_build_filename(s->dir, name, NULL);
-    return stream_open(path, open(path, O_RDONLY | O_CLOEXEC), ret, msg);
+    return stream_open(path, open(path, O_RDONLY | O_CLOEXEC), s->key, ret, msg);
 }
 
 static int add_file(struct backup_dir *s, const char *name, struct errmsg *msg)
@@ -45,25 +45,22 @@ static int add_file(struct backup_dir *s, const char *name, struct errmsg *msg)
     struct stream *CLEANUP(stream_close) stream = NULL;
     g_autofree char *path = g_build_filename(s->dir, name, NULL);
     struct stat st;
-    int err = open_stream(s, name, &stream, msg);
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    const int err = s->any_key ? stream_open_head(path, fd, &stream, msg)
+                               : stream_open(path, fd, s->key, &stream, msg);
     if (err < 0)
         return err;
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0 || fstat(fd, &st) < 0) {
-        err = errmsg_set(msg, err_from_errno(errno), "%s: %s", path, strerror(errno));
-    } else {
-        const enum stream_ending ending = stream_ending_of(fd);
-        struct backup_file *f = g_new0(struct backup_file, 1);
-        *f = (struct backup_file){.name = g_strdup(name),
-                                  .bytes = (uint64_t)st.st_size,
-                                  .cut = ending == STREAM_CUT,
-                                  .has_gaps = ending == STREAM_WITH_GAPS,
-                                  .head = *stream_head(stream)};
-        g_ptr_array_add(s->files, f);
-    }
-    if (fd >= 0)
-        close(fd);
-    return err;
+    if (fstat(fd, &st) < 0)
+        return errmsg_set(msg, err_from_errno(errno), "%s: %s", path, strerror(errno));
+    const enum stream_ending ending = stream_ending_of(stream);
+    struct backup_file *f = g_new0(struct backup_file, 1);
+    *f = (struct backup_file){.name = g_strdup(name),
+                              .bytes = (uint64_t)st.st_size,
+                              .cut = ending == STREAM_CUT,
+                              .has_gaps = ending == STREAM_WITH_GAPS,
+                              .head = *stream_head(stream)};
+    g_ptr_array_add(s->files, f);
+    return 0;
 }
 
 static int read_files(struct backup_dir *s, GPtrArray *bad, struct errmsg *msg)
@@ -73,11 +70,15 @@ static int read_files(struct backup_dir *s, GPtrArray *bad, struct errmsg *msg)
     if (!d)
         return errmsg_set(msg, -ERR_IO, "%s", error->message);
     g_ptr_array_set_size(s->files, 0);
+    g_ptr_array_set_size(s->misfits, 0);
     for (const char *name; (name = g_dir_read_name(d));) {
         struct errmsg why = {""};
         if (!g_str_has_suffix(name, FULL) && !g_str_has_suffix(name, PART))
             continue;
-        if (add_file(s, name, &why) < 0 && bad)
+        const int err = add_file(s, name, &why);
+        if (err == -ERR_CONFIG)
+            g_ptr_array_add(s->misfits, g_strdup(why.text));
+        else if (err < 0 && bad)
             g_ptr_array_add(bad, g_strdup(why.text));
     }
     g_ptr_array_sort(s->files, by_time);
@@ -107,15 +108,44 @@ int backup_dir_make(const char *dir, struct errmsg *msg)
     return make_dirs(path, 0700, msg);
 }
 
-int backup_dir_open(const char *dir, GPtrArray *bad, struct backup_dir **ret, struct errmsg *msg)
+/* Of `how`, only the fields about the key count. */
+static int open_dir(const char *dir, struct backup_dir how, GPtrArray *bad, struct backup_dir **ret,
+                    struct errmsg *msg)
 {
     struct backup_dir *CLEANUP(backup_dir_close) s = g_new0(struct backup_dir, 1);
-    *s = (struct backup_dir){.dir = g_strdup(dir), .fd = -1, .lock = -1};
+    *s = (struct backup_dir){
+        .dir = g_strdup(dir), .key = how.key, .any_key = how.any_key, .fd = -1, .lock = -1};
     s->files = g_ptr_array_new_with_free_func(free_file);
+    s->misfits = g_ptr_array_new_with_free_func(g_free);
     int err = read_files(s, bad, msg);
     if (err == 0)
         *ret = TAKE(s);
     return err;
+}
+
+int backup_dir_open(const char *dir, const struct backup_key *key, GPtrArray *bad,
+                    struct backup_dir **ret, struct errmsg *msg)
+{
+    return open_dir(dir, (struct backup_dir){.key = key}, bad, ret, msg);
+}
+
+int backup_dir_open_heads(const char *dir, GPtrArray *bad, struct backup_dir **ret,
+                          struct errmsg *msg)
+{
+    return open_dir(dir, (struct backup_dir){.any_key = true}, bad, ret, msg);
+}
+
+int backup_dir_check_key(const struct backup_dir *s, struct errmsg *msg)
+{
+    const guint n = s->misfits->len;
+    if (n == 0)
+        return 0;
+    const char *last = s->misfits->pdata[0];
+    for (guint i = 1; i < n; i++)
+        if (strcmp(s->misfits->pdata[i], last) > 0)
+            last = s->misfits->pdata[i];
+    return n == 1 ? errmsg_set(msg, -ERR_CONFIG, "%s", last)
+                  : errmsg_set(msg, -ERR_CONFIG, "%s (one of %u such files)", last, n);
 }
 
 void backup_dir_close(struct backup_dir *s)
@@ -127,6 +157,7 @@ void backup_dir_close(struct backup_dir *s)
     if (s->fd >= 0)
         close(s->fd);
     g_ptr_array_free(s->files, TRUE);
+    g_ptr_array_free(s->misfits, TRUE);
     g_free(s->dir);
     g_free(s);
 }
@@ -160,7 +191,11 @@ int backup_dir_lock(struct backup_dir *s, struct errmsg *msg)
     /* Best effort: on a full disk the holder stays anonymous, and can still prune backups. */
     if (ftruncate(s->lock, 0) == 0)
         (void)dprintf(s->lock, "process %d on %s", getpid(), g_get_host_name());
-    return read_files(s, NULL, msg); /* another process may have changed the directory */
+    const int err = read_files(s, NULL, msg); /* another process may have changed the directory */
+    struct errmsg misfit;
+    if (err == 0 && backup_dir_check_key(s, &misfit) < 0)
+        return errmsg_set(msg, -ERR_CONFIG, "%s; one directory has one key, or none", misfit.text);
+    return err;
 }
 
 /* --- chains of incremental backups ------------------------------------------------------------ */

@@ -23,20 +23,30 @@ struct backup_file {
 
 struct backup_dir {
     char *dir;
-    GPtrArray *files; /* struct backup_file, oldest first */
-    int fd, lock;     /* the directory and its lock file; or -1 */
+    GPtrArray *files;             /* struct backup_file, oldest first */
+    const struct backup_key *key; /* borrowed; NULL: none */
+    bool any_key;                 /* of backup_dir_open_heads */
+    GPtrArray *misfits; /* char *: why a backup does not fit the key; it is not in `files` */
+    int fd, lock;       /* the directory and its lock file; or -1 */
 };
 
 /* Durably creates the directory (mode 0700) and its parents. It may exist already. */
 NODISCARD int backup_dir_make(const char *dir, struct errmsg *msg);
 /* Reads the headers of all backups in dir, and ignores other files. For a file that is named like a
- * backup but has a damaged header, "NAME: reason" is added to `bad` (of char *; may be NULL). */
-NODISCARD int backup_dir_open(const char *dir, GPtrArray *bad, struct backup_dir **ret,
-                              struct errmsg *msg);
+ * backup but has a damaged header, "NAME: reason" is added to `bad` (of char *; may be NULL).
+ * `key` may be NULL, and outlives the result. */
+NODISCARD int backup_dir_open(const char *dir, const struct backup_key *key, GPtrArray *bad,
+                              struct backup_dir **ret, struct errmsg *msg);
+/* The same for backups with any key or none. Nothing is authenticated, so it is only good for a list. */
+NODISCARD int backup_dir_open_heads(const char *dir, GPtrArray *bad, struct backup_dir **ret,
+                                    struct errmsg *msg);
+/* -ERR_CONFIG: there are misfits, and msg names the last one. */
+NODISCARD int backup_dir_check_key(const struct backup_dir *s, struct errmsg *msg);
 void backup_dir_close(struct backup_dir *s);
 DEFINE_CLEANUP(struct backup_dir *, backup_dir_close)
 /* Excludes other writers until backup_dir_close, then rereads the directory. This invalidates
- * all backup_file pointers. -ERR_LOCKED: msg names the process that holds the lock. */
+ * all backup_file pointers. -ERR_LOCKED: msg names the process that holds the lock.
+ * -ERR_CONFIG: there are misfits, so nothing may be added or removed. */
 NODISCARD int backup_dir_lock(struct backup_dir *s, struct errmsg *msg);
 
 /* Treats truncated files and those with gaps as complete from now on: for a restore that skips damage. */

@@ -249,8 +249,8 @@ int save_run(struct client *c, int fd, const struct save_options *o, struct back
     }
     for (unsigned i = 0; i < ret_head->shards; i++)
         ret->shards += head_has(ret_head, i);
-    s.base_copies = ret_head->base ? base_copies_create(o->base, o->base_paths) : NULL;
-    s.out = writer_create(fd, ret_head);
+    s.base_copies = ret_head->base ? base_copies_create(o->base, o->base_paths, o->key) : NULL;
+    s.out = writer_create(fd, ret_head, o->key);
     for (unsigned i = 0; i < ret_head->shards && err == 0; i++)
         if (head_has(ret_head, i)) {
             err = save_shard(&s, ret_head, i, msg);

@@ -17,6 +17,7 @@ struct save_options {
     const struct snapshot_info *snapshot; /* what to save; NULL: the present moment */
     const struct backup_head *base;       /* what it may build on; NULL: a full one */
     const char *const *base_paths;        /* with a base: its files, as for base_copies_create */
+    const struct backup_key *key;         /* of the stream and its base; NULL: none */
     uint64_t rate;                        /* bytes a second that are read at most; 0: no limit */
     void (*tell)(void *ctx, const struct save_progress *p); /* after each MiB or so; or NULL */
     void (*on_lost)(void *ctx, struct bytes key);           /* for each gap; or NULL */

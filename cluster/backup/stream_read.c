@@ -6,7 +6,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
-#include <zstd.h>
+#include "cluster/base/fd.h"
 #include "cluster/base/level.h"
 
 #define WINDOW_BYTES (SECTION_HEAD + SECTION_BYTES_MAX)
@@ -16,7 +16,8 @@ struct stream {
     int fd;
     uint64_t at; /* where the next section begins */
     uint32_t sections;
-    ZSTD_DCtx *zstd;
+    struct cipher *cipher; /* NULL: it is not encrypted, or only its head may be read */
+    struct unpacker unpacker;
     /* window[begin, end) has the bytes from `at` on. A pipe cannot seek, so what turned out to be no
      * section is searched here for the next one. */
     uint8_t *window, *unpacked;
@@ -100,6 +101,22 @@ static int peek_stored(struct stream *s, const struct section *f, struct bytes *
     return 0;
 }
 
+/* The same for its contents, in s->window or s->unpacked. */
+static int peek_contents(struct stream *s, const struct section *f, struct bytes *ret,
+                         struct errmsg *msg)
+{
+    struct bytes stored = BYTES_NONE;
+    const int err = peek_stored(s, f, &stored, msg);
+    if (err < 0)
+        return err;
+    const enum unpacked result =
+        section_unpack(&s->unpacker, s->cipher, f, stored, s->unpacked, ret);
+    if (result == UNPACKED)
+        return 0;
+    return damaged(s, msg,
+                   result == ALTERED ? "a section was altered" : "it cannot be decompressed");
+}
+
 /* Seeks past a section. Returns false if that fails, or if more than the section's header has been
  * read, which happens only after damage. */
 static bool skip_section(struct stream *s, const struct section *f)
@@ -131,17 +148,12 @@ static int read_section(struct stream *s, char *ret_kind, struct bytes *ret, str
         *ret = BYTES_NONE;
         return 0;
     }
-    err = peek_stored(s, &f, &b, msg);
+    err = peek_contents(s, &f, ret, msg);
     if (err < 0)
         return err;
-    if (f.packed && ZSTD_decompressDCtx(s->zstd, s->unpacked, f.bytes, b.p, b.n) != f.bytes)
-        err = damaged(s, msg, "it cannot be decompressed");
     consume(s, SECTION_HEAD + f.stored);
     s->sections++;
-    if (err < 0)
-        return err;
     *ret_kind = f.kind;
-    *ret = bytes_of(f.packed ? s->unpacked : b.p, f.bytes);
     return 0;
 }
 
@@ -158,7 +170,7 @@ static int find_section(struct stream *s, struct errmsg *msg)
             return err;
         }
         if ((b.p[0] == 'R' || section_is_end((char)b.p[0])) && section_decode(b.p, &f) &&
-            f.number >= s->sections && peek_stored(s, &f, &b, NULL) == 0) {
+            f.number >= s->sections && peek_contents(s, &f, &b, NULL) == 0) {
             s->sections = f.number;
             return 0;
         }
@@ -175,7 +187,7 @@ static int parse_head(struct stream *s, struct bytes b, struct errmsg *msg)
     unsigned format = dec_u32(&d);
     if (!bytes_eq(magic, bytes_str(STREAM_MAGIC)))
         return errmsg_set(msg, -ERR_CORRUPT, "%s is not a backup", s->name);
-    if (format != STREAM_FORMAT_PLAIN && format != STREAM_FORMAT_COPIES)
+    if (format < STREAM_FORMAT_PLAIN || format > STREAM_FORMAT_ENCRYPTED)
         return errmsg_set(msg, -ERR_FORMAT, "%s has format %u: use a newer raftfsctl", s->name,
                           format);
     h->level = dec_u32(&d);
@@ -188,9 +200,14 @@ static int parse_head(struct stream *s, struct bytes b, struct errmsg *msg)
     for (unsigned i = 0; i < h->shards && i < SHARDS_MAX; i++) {
         h->counter[i] = dec_u64(&d);
         h->since[i] = dec_u64(&d);
-        h->shares[i] = format == STREAM_FORMAT_COPIES && dec_u8(&d) != 0;
+        h->shares[i] = format >= STREAM_FORMAT_COPIES && dec_u8(&d) != 0;
         if (h->since[i] > h->counter[i] || (h->since[i] && !h->base))
             return damaged(s, msg, "an invalid header");
+    }
+    h->is_encrypted = format == STREAM_FORMAT_ENCRYPTED;
+    if (h->is_encrypted) {
+        h->key_id = dec_u32(&d);
+        (void)dec_raw(&d, CIPHER_SALT_BYTES + CIPHER_TAG_BYTES);
     }
     if (!dec_done(&d) || h->shards == 0 || h->shards > SHARDS_MAX || id == 0 || id == h->base ||
         h->level > LEVEL_MAX)
@@ -199,29 +216,63 @@ static int parse_head(struct stream *s, struct bytes b, struct errmsg *msg)
     return 0;
 }
 
-static int read_head(struct stream *s, struct errmsg *msg)
+/* `b` is the head, which was parsed. */
+static int use_key(struct stream *s, struct bytes b, const struct backup_key *key,
+                   struct errmsg *msg)
 {
-    struct bytes b = BYTES_NONE;
-    char kind = 0;
-    int err = read_section(s, &kind, &b, msg);
-    if (err < 0)
-        return err;
-    return kind == 'H' ? parse_head(s, b, msg) : damaged(s, msg, "it has no header");
+    const struct backup_head *h = &s->head;
+    if (!h->is_encrypted && !key)
+        return 0;
+    if (!h->is_encrypted)
+        return errmsg_set(msg, -ERR_CONFIG, "%s is not encrypted, but a key is given", s->name);
+    if (!key)
+        return errmsg_set(msg, -ERR_CONFIG, "%s is encrypted with key %08x, and no key is given",
+                          s->name, h->key_id);
+    if (key->id != h->key_id)
+        return errmsg_set(msg, -ERR_CONFIG, "%s is encrypted with key %08x, not with key %08x",
+                          s->name, h->key_id, key->id);
+    const struct bytes fields = bytes_of(b.p, b.n - CIPHER_TAG_BYTES);
+    const struct bytes tag = bytes_of(b.p + fields.n, CIPHER_TAG_BYTES);
+    s->cipher = cipher_create(key, STREAM_PURPOSE, tag.p - CIPHER_SALT_BYTES);
+    return cipher_open(s->cipher, 0, fields, tag, NULL) ? 0
+                                                        : damaged(s, msg, "its header was altered");
 }
 
-int stream_open(const char *name, int fd, struct stream **ret, struct errmsg *msg)
+/* *ret_head lives until the next read. */
+static int open_up_to_key(const char *name, int fd, struct stream **ret, struct bytes *ret_head,
+                          struct errmsg *msg)
 {
     if (fd < 0)
         return errmsg_set(msg, err_from_errno(errno), "%s: %s", name, strerror(errno));
-    struct stream *s = g_new0(struct stream, 1);
-    *s = (struct stream){.name = g_strdup(name), .fd = fd, .zstd = ZSTD_createDCtx()};
+    struct stream *s CLEANUP(stream_close) = g_new0(struct stream, 1);
+    char kind = 0;
+    *s = (struct stream){.name = g_strdup(name), .fd = fd};
     s->window = g_malloc(WINDOW_BYTES);
     s->unpacked = g_malloc(SECTION_BYTES_MAX);
-    int err = read_head(s, msg);
-    if (err < 0)
-        stream_close(s);
-    else
-        *ret = s;
+    int err = read_section(s, &kind, ret_head, msg);
+    if (err == 0)
+        err = kind == 'H' ? parse_head(s, *ret_head, msg) : damaged(s, msg, "it has no header");
+    if (err == 0)
+        *ret = TAKE(s);
+    return err;
+}
+
+int stream_open_head(const char *name, int fd, struct stream **ret, struct errmsg *msg)
+{
+    struct bytes head = BYTES_NONE;
+    return open_up_to_key(name, fd, ret, &head, msg);
+}
+
+int stream_open(const char *name, int fd, const struct backup_key *key, struct stream **ret,
+                struct errmsg *msg)
+{
+    struct stream *s CLEANUP(stream_close) = NULL;
+    struct bytes head = BYTES_NONE;
+    int err = open_up_to_key(name, fd, &s, &head, msg);
+    if (s)
+        err = use_key(s, head, key, msg);
+    if (err == 0)
+        *ret = TAKE(s);
     return err;
 }
 
@@ -231,7 +282,8 @@ void stream_close(struct stream *s)
         return;
     if (s->fd >= 0)
         close(s->fd);
-    ZSTD_freeDCtx(s->zstd);
+    cipher_destroy(s->cipher);
+    unpacker_finish(&s->unpacker);
     g_free(s->window);
     g_free(s->unpacked);
     g_free(s->name);
@@ -251,6 +303,12 @@ const char *stream_name(const struct stream *s)
 int stream_fd(const struct stream *s)
 {
     return s->fd;
+}
+
+const struct cipher *stream_cipher(const struct stream *s)
+{
+    ASSERT(s->cipher || !s->head.is_encrypted);
+    return s->cipher;
 }
 
 uint64_t stream_offset(const struct stream *s)
@@ -358,6 +416,7 @@ static int next_row(struct stream *s, struct moment_row *ret, struct errmsg *msg
 
 int stream_next(struct stream *s, struct moment_row *ret, struct errmsg *msg)
 {
+    ASSERT(s->cipher || !s->head.is_encrypted);
     int rc = s->lost && !s->ended ? find_section(s, msg) : 0;
     s->lost = false;
     if (rc == 0)
@@ -375,15 +434,38 @@ int stream_gap_error(const struct stream *s, struct errmsg *msg)
                       s->name);
 }
 
-enum stream_ending stream_ending_of(int fd)
+/* --- the end ---------------------------------------------------------------------------------- */
+
+uint32_t stream_end_bytes(const struct stream *s)
 {
-    uint8_t p[SECTION_HEAD];
+    return SECTION_HEAD + END_BYTES + section_tag_bytes(s->head.is_encrypted);
+}
+
+bool stream_is_end(const struct stream *s, const struct section *f, struct bytes stored)
+{
+    struct unpacker unused = {0}; /* nothing is packed */
+    uint8_t room[END_BYTES];
+    struct bytes totals;
+    if (!section_is_end(f->kind) || f->packed || f->bytes != END_BYTES ||
+        f->encrypted != s->head.is_encrypted)
+        return false;
+    return !s->cipher || section_unpack(&unused, s->cipher, f, stored, room, &totals) == UNPACKED;
+}
+
+enum stream_ending stream_ending_of(const struct stream *s)
+{
+    uint8_t p[SECTION_HEAD + END_BYTES + CIPHER_TAG_BYTES];
+    const uint32_t n = stream_end_bytes(s);
     struct section f;
     struct stat st;
-    off_t end = SECTION_HEAD + END_BYTES;
-    if (fstat(fd, &st) < 0 || st.st_size <= end ||
-        pread(fd, p, sizeof(p), st.st_size - end) != sizeof(p) || !section_decode(p, &f) ||
-        !section_is_end(f.kind) || f.stored != END_BYTES)
+    if (fstat(s->fd, &st) < 0 || st.st_size <= n ||
+        fd_read_all_at(s->fd, p, n, (uint64_t)st.st_size - n) != n || !section_decode(p, &f))
+        return STREAM_CUT;
+    const struct bytes stored = bytes_of(p + SECTION_HEAD, n - SECTION_HEAD);
+    /* Like other damage, this shows when the file is read. */
+    if (f.kind == 'E' && f.stored == stored.n && f.crc != section_crc(s->head.id, stored))
+        return STREAM_WHOLE;
+    if (!stream_is_end(s, &f, stored))
         return STREAM_CUT;
     return f.kind == 'E' ? STREAM_WHOLE : STREAM_WITH_GAPS;
 }

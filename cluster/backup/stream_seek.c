@@ -4,7 +4,6 @@
 #include <inttypes.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <zstd.h>
 #include "cluster/backup/section_search.h"
 
 #define FEW_SECTIONS     4        /* are read in order: that saves the search for their headers */
@@ -34,7 +33,7 @@ struct seek_cache {
     struct seek_limits limits, used;
     GQueue probes, with_rows; /* the last used first */
     struct section_reader reader;
-    ZSTD_DCtx *zstd;
+    struct unpacker unpacker;
 };
 
 struct seeker {
@@ -66,10 +65,12 @@ static struct rows *rows_create(const struct seeker *s, const struct found_secti
     struct rows *r CLEANUP(rows_destroy) = g_malloc(sizeof(*r) + size);
     r->offsets = g_array_new(FALSE, FALSE, sizeof(uint32_t));
     r->size = size;
-    if (!f->header.packed)
-        memcpy(r->bytes, f->stored.p, size);
-    else if (ZSTD_decompressDCtx(s->cache->zstd, r->bytes, size, f->stored.p, f->stored.n) != size)
+    struct bytes contents;
+    if (section_unpack(&s->cache->unpacker, stream_cipher(s->stream), &f->header, f->stored,
+                       r->bytes, &contents) != UNPACKED)
         return NULL;
+    if (contents.p != r->bytes)
+        memcpy(r->bytes, contents.p, size);
 
     struct bytes previous = BYTES_NONE;
     for (struct dec d = dec_of(bytes_of(r->bytes, size)); d.n > 0;) {
@@ -183,7 +184,6 @@ struct seek_cache *seek_cache_create(struct seek_limits limits)
 {
     struct seek_cache *c = g_new0(struct seek_cache, 1);
     c->limits = limits;
-    c->zstd = ZSTD_createDCtx();
     return c;
 }
 
@@ -191,7 +191,7 @@ void seek_cache_destroy(struct seek_cache *c)
 {
     ASSERT(c->probes.length == 0);
     section_reader_finish(&c->reader);
-    ZSTD_freeDCtx(c->zstd);
+    unpacker_finish(&c->unpacker);
     g_free(c);
 }
 
@@ -334,10 +334,10 @@ static void find_end(struct seeker *s)
     *s->end = (struct probe){.at = size, .end = size, .number = NO_NUMBER};
     s->ending = STREAM_CUT;
 
-    const uint64_t at = size - MIN(size - s->head->end, SECTION_HEAD + END_BYTES);
+    const uint64_t at = size - MIN(size - s->head->end, stream_end_bytes(s->stream));
     const struct section_bounds bounds = {at, size, 1, UINT32_MAX};
     if (!section_search(&s->cache->reader, s->stream, &bounds, at, at + 1, &f) ||
-        !section_is_end(f.header.kind) || f.stored.n != END_BYTES)
+        !stream_is_end(s->stream, &f.header, f.stored))
         return;
     s->end->at = at;
     s->end->number = f.header.number;

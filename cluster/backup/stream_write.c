@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <string.h>
 #include <unistd.h>
-#include <zstd.h>
 #include "cluster/base/fd.h"
 
 #define PACK_LEVEL 1 /* faster than a disk; the next ones gain little */
@@ -17,6 +16,7 @@ struct stream_writer {
     struct enc rows;
     bool has_copies; /* among these */
     ZSTD_CCtx *zstd;
+    struct cipher *cipher; /* NULL: it does not encrypt */
     uint8_t *packed;
     struct backup_totals totals;
 };
@@ -32,8 +32,15 @@ static void write_all(struct stream_writer *w, const uint8_t *p, size_t n)
 static void write_section(struct stream_writer *w, char kind, struct bytes b)
 {
     uint8_t head[SECTION_HEAD];
-    struct section f = {
-        .kind = kind, .has_copies = w->has_copies, .bytes = (uint32_t)b.n, .number = w->sections++};
+    if (w->err == 0 && w->sections == UINT32_MAX) /* a number is a nonce, and must not come again */
+        w->err = -ERR_TOO_BIG;
+    if (w->err < 0)
+        return;
+    struct section f = {.kind = kind,
+                        .has_copies = w->has_copies,
+                        .encrypted = w->cipher && kind != 'H',
+                        .bytes = (uint32_t)b.n,
+                        .number = w->sections++};
     /* No room for more than would gain anything: then it is an error, and b goes as it is. */
     size_t n = section_is_end(kind)
                    ? b.n
@@ -42,19 +49,36 @@ static void write_section(struct stream_writer *w, char kind, struct bytes b)
         f.packed = true;
         b = bytes_of(w->packed, n);
     }
-    f.stored = (uint32_t)b.n;
+    f.stored = (uint32_t)b.n + section_tag_bytes(f.encrypted);
+    if (f.encrypted) {
+        section_encode(&f, head);
+        cipher_seal(w->cipher, f.number, bytes_of(head, SECTION_FIELDS), b, w->packed);
+        b = bytes_of(w->packed, f.stored);
+    }
     f.crc = section_crc(w->id, b);
     section_encode(&f, head);
     write_all(w, head, sizeof(head));
     write_all(w, b.p, b.n);
 }
 
-static void write_head(struct stream_writer *w, const struct backup_head *h)
+/* Ends the head in `e`, and gives the writer its cipher. */
+static void begin_encrypting(struct stream_writer *w, const struct backup_key *key, struct enc *e)
+{
+    uint8_t tag[CIPHER_TAG_BYTES];
+    enc_u32(e, key->id);
+    w->cipher = cipher_create_fresh(key, STREAM_PURPOSE, enc_room(e, CIPHER_SALT_BYTES));
+    cipher_seal(w->cipher, 0, enc_view(e), BYTES_NONE, tag);
+    enc_raw(e, tag, sizeof(tag));
+}
+
+static void write_head(struct stream_writer *w, const struct backup_head *h,
+                       const struct backup_key *key)
 {
     struct enc CLEANUP(enc_finish) e = {0};
     bool shares = memchr(h->shares, true, h->shards) != NULL;
+    const unsigned plain_format = shares ? STREAM_FORMAT_COPIES : STREAM_FORMAT_PLAIN;
     enc_raw(&e, STREAM_MAGIC, strlen(STREAM_MAGIC));
-    enc_u32(&e, shares ? STREAM_FORMAT_COPIES : STREAM_FORMAT_PLAIN);
+    enc_u32(&e, key ? STREAM_FORMAT_ENCRYPTED : plain_format);
     enc_u32(&e, h->level);
     enc_u64(&e, h->cluster);
     enc_u64(&e, h->id);
@@ -65,19 +89,22 @@ static void write_head(struct stream_writer *w, const struct backup_head *h)
     for (unsigned i = 0; i < h->shards; i++) {
         enc_u64(&e, h->counter[i]);
         enc_u64(&e, h->since[i]);
-        if (shares)
+        if (shares || key)
             enc_u8(&e, h->shares[i]);
     }
+    if (key)
+        begin_encrypting(w, key, &e);
     write_section(w, 'H', enc_view(&e));
 }
 
-struct stream_writer *writer_create(int fd, const struct backup_head *h)
+struct stream_writer *writer_create(int fd, const struct backup_head *h,
+                                    const struct backup_key *key)
 {
     struct stream_writer *w = g_new0(struct stream_writer, 1);
     w->fd = fd;
     w->zstd = ZSTD_createCCtx();
     w->packed = g_malloc(SECTION_BYTES_MAX);
-    write_head(w, h);
+    write_head(w, h, key);
     w->id = h->id;
     return w;
 }
@@ -87,6 +114,7 @@ void writer_destroy(struct stream_writer *w)
     if (!w)
         return;
     ZSTD_freeCCtx(w->zstd);
+    cipher_destroy(w->cipher);
     enc_finish(&w->rows);
     g_free(w->packed);
     g_free(w);

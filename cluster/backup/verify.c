@@ -38,7 +38,7 @@ static void read_alone(const struct backup_dir *s, struct backup_file *f)
     g_autofree char *path = g_build_filename(s->dir, f->name, NULL);
     if (f->cut)
         f->damage = g_strdup_printf("%s is truncated", path);
-    else if (stream_open(path, open(path, O_RDONLY | O_CLOEXEC), &stream, &msg) < 0 ||
+    else if (stream_open(path, open(path, O_RDONLY | O_CLOEXEC), s->key, &stream, &msg) < 0 ||
              verify_stream(stream, &msg) < 0)
         set_damage(f, msg.text);
     f->checked = true;

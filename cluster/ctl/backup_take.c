@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cluster/ctl/backup_take.h"
-
+/* raftfsctl backup: takes a backup, into a directory or to standard output. */
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
@@ -14,9 +13,11 @@
 #include "cluster/base/text/json.h"
 #include "cluster/base/text/key_text.h"
 #include "cluster/ctl/shard_meter.h"
+#include "cluster/ctl/backup_place.h"
 #include "cluster/ctl/backup_record.h"
 #include "cluster/ctl/backup_settings.h"
 #include "cluster/ctl/backup_snapshot.h"
+#include "cluster/ctl/backup_verbs.h"
 #include "cluster/ctl/lost_files.h"
 #include "cluster/ctl/mounts.h"
 
@@ -26,13 +27,6 @@
 static int fail(const struct errmsg *msg)
 {
     return ctl_error("backup: %s", msg->text);
-}
-
-const struct backup_file *backup_verify_first(const struct backup_dir *s, struct backup_file *f)
-{
-    if (!f->checked && isatty(STDERR_FILENO))
-        fprintf(stderr, "verifying %s%s\n", f->name, f->head.base ? " and what it builds on" : "");
-    return verify_backup(s, f, NULL);
 }
 
 /* --- writing the stream ------------------------------------------------------------------------ */
@@ -233,7 +227,7 @@ static void save_to_dir(struct client *c, const struct backup_args *g,
     struct save_progress p;
     g_autofree char *name = NULL;
     int fd = -1;
-    if (backup_dir_make(dir, &out->why) < 0 || backup_dir_open(dir, bad, &s, &out->why) < 0)
+    if (backup_dir_make(dir, &out->why) < 0 || backup_dir_open(dir, g->key, bad, &s, &out->why) < 0)
         return;
     int err = backup_dir_lock(s, &out->why);
     out->locked_out = err == -ERR_LOCKED;
@@ -259,6 +253,7 @@ static void save_to_dir(struct client *c, const struct backup_args *g,
     const struct save_options o = {.snapshot = snapshot,
                                    .base = base ? &base->head : NULL,
                                    .base_paths = list_chain(s, base, paths),
+                                   .key = g->key,
                                    .rate = g->bytes_s};
     err = saving_run(&saving, c, fd, o, head, &p, &out->why);
     if (err < 0 && p.needs_snapshot)
@@ -289,15 +284,15 @@ static void save_to_dir(struct client *c, const struct backup_args *g,
 /* --- to standard output ------------------------------------------------------------------------ */
 
 /* Reads the file of --since, and what it builds on as far as that lies beside it. */
-static int verify_since(const char *path, struct stream *base, struct errmsg *msg)
+static int verify_since(const struct backup_args *g, struct stream *base, struct errmsg *msg)
 {
     struct backup_dir *CLEANUP(backup_dir_close) s = NULL;
-    g_autofree char *dir = g_path_get_dirname(path);
+    g_autofree char *dir = g_path_get_dirname(g->since);
     const struct backup_file since = {.head = *stream_head(base)};
     int err = verify_stream(base, msg);
     if (err < 0)
         verified_forget(dir);
-    if (err < 0 || !since.head.base || backup_dir_open(dir, NULL, &s, NULL) < 0)
+    if (err < 0 || !since.head.base || backup_dir_open(dir, g->key, NULL, &s, NULL) < 0)
         return err;
     struct backup_file *below = backup_dir_base(s, &since);
     const struct backup_file *faulty =
@@ -308,17 +303,16 @@ static int verify_since(const char *path, struct stream *base, struct errmsg *ms
 static int open_since(const struct backup_args *g, struct stream **ret, struct errmsg *msg)
 {
     struct stream *CLEANUP(stream_close) base = NULL;
-    int fd = open(g->since, O_RDONLY | O_CLOEXEC);
-    int err = stream_open(g->since, fd, &base, msg);
+    int err = stream_open(g->since, open(g->since, O_RDONLY | O_CLOEXEC), g->key, &base, msg);
     if (err < 0)
         return err;
-    const enum stream_ending ending = stream_ending_of(fd);
+    const enum stream_ending ending = stream_ending_of(base);
     if (ending == STREAM_CUT)
         err = errmsg_set(msg, -ERR_CORRUPT, "%s is truncated", g->since);
     else if (ending == STREAM_WITH_GAPS)
         err = stream_gap_error(base, msg);
     else if (!g->trust_base)
-        err = verify_since(g->since, base, msg);
+        err = verify_since(g, base, msg);
     if (err < 0)
         return errmsg_set(msg, err,
                           "%s, so nothing can build on it: name an earlier backup, or leave out "
@@ -329,13 +323,14 @@ static int open_since(const struct backup_args *g, struct stream **ret, struct e
 }
 
 /* The same for the file of --since, and what lies beside it. */
-static const char *const *list_since(const char *path, const struct stream *base, GPtrArray *paths)
+static const char *const *list_since(const struct backup_args *g, const struct stream *base,
+                                     GPtrArray *paths)
 {
     struct backup_dir *CLEANUP(backup_dir_close) s = NULL;
-    g_autofree char *dir = g_path_get_dirname(path);
+    g_autofree char *dir = g_path_get_dirname(g->since);
     const struct backup_file since = {.head = *stream_head(base)};
-    bool has_more = since.head.base && backup_dir_open(dir, NULL, &s, NULL) == 0;
-    g_ptr_array_add(paths, g_strdup(path));
+    bool has_more = since.head.base && backup_dir_open(dir, g->key, NULL, &s, NULL) == 0;
+    g_ptr_array_add(paths, g_strdup(g->since));
     return list_chain(s, has_more ? backup_dir_base(s, &since) : NULL, paths);
 }
 
@@ -352,7 +347,8 @@ static void save_to_stdout(struct client *c, const struct backup_args *g,
     g_autofree struct backup_head *head = g_new0(struct backup_head, 1);
     const struct save_options o = {.snapshot = snapshot,
                                    .base = base ? stream_head(base) : NULL,
-                                   .base_paths = base ? list_since(g->since, base, paths) : NULL,
+                                   .base_paths = base ? list_since(g, base, paths) : NULL,
+                                   .key = g->key,
                                    .rate = g->bytes_s};
     if (saving_run(&saving, c, STDOUT_FILENO, o, head, &p, &out->why) == 0)
         judge_saved(c, &saving, p.totals.lost, out);
@@ -374,6 +370,37 @@ static const char *warn_of_own_mount(struct client *c, const char *dir)
         return "";
     (void)ctl_error("backup: warning: %s", warning);
     return warning;
+}
+
+/* dir NULL: standard output. */
+static int load_key(struct client *c, const char *path, const char *dir, struct backup_key **ret,
+                    struct errmsg *msg)
+{
+    if (dir && place_is_below(path, dir))
+        return errmsg_set(msg, -ERR_CONFIG,
+                          "the key file lies among the backups, so whoever gets them could read "
+                          "them: move it out of their directory");
+    if (place_is_in_cluster(c, path))
+        return errmsg_set(msg, -ERR_CONFIG,
+                          "the key file lies in a mount of this very cluster, and would be lost "
+                          "with it: move it to a local disk");
+    return backup_key_load(path, ret, msg);
+}
+
+static void take(struct client *c, struct backup_args g, const char *dir, struct outcome *out)
+{
+    struct backup_key *key CLEANUP(backup_key_destroy) = NULL;
+    struct snapshot_info found;
+    const struct snapshot_info *snapshot = g.snapshot ? &found : NULL;
+    if (g.key_file && load_key(c, g.key_file, dir, &key, &out->why) < 0)
+        return;
+    if (g.snapshot && snapshot_source_find(c, g.snapshot, &found, &out->why) < 0)
+        return;
+    g.key = key;
+    if (dir)
+        save_to_dir(c, &g, snapshot, dir, out);
+    else
+        save_to_stdout(c, &g, snapshot, out);
 }
 
 /* HOST:/DIR, HOST:~, USER@HOST: and URLs. Other colons are common in names with a time. */
@@ -410,13 +437,7 @@ int backup_take(struct ctl *ctl, const struct backup_args *g, const char *to)
     if (!c)
         return CTL_FAILED;
     struct outcome out = {0};
-    struct snapshot_info found;
-    const struct snapshot_info *snapshot = g->snapshot ? &found : NULL;
-    bool ready = !g->snapshot || snapshot_source_find(c, g->snapshot, &found, &out.why) == 0;
-    if (ready && pipe)
-        save_to_stdout(c, g, snapshot, &out);
-    else if (ready)
-        save_to_dir(c, g, snapshot, to, &out);
+    take(c, *g, pipe ? NULL : to, &out); /* after connecting, so that a bad key is recorded, too */
     const char *warning = out.made ? warn_of_own_mount(c, pipe ? NULL : to) : "";
     if (!out.locked_out || !backup_record_has_begun(c))
         backup_record_end(c, out.made, out.why.text[0] ? out.why.text : warning);

@@ -17,7 +17,8 @@
 #define TIMEOUT_S 60 /* without an answer; a new leader takes a second, a slow disk some more */
 
 struct given {
-    char *at, *rate;
+    char *at, *rate, *key_file;
+    struct backup_key *key; /* of that file; or NULL */
     gboolean skip_damaged;
     uint64_t bytes_s;
 };
@@ -51,8 +52,8 @@ static int load_settings(struct restore_cmd *c, const struct given *g, const cha
 {
     const struct backup_head *h = chain_head(c->chain);
     struct errmsg msg = {""};
-    int err =
-        c->dir ? settings_file_read(c->dir, name, h->id, a, &c->settings, &msg) : -ERR_NOT_FOUND;
+    int err = c->dir ? settings_file_read(c->dir, name, h->id, g->key, a, &c->settings, &msg)
+                     : -ERR_NOT_FOUND;
     c->lacks_settings = err < 0 && h->level >= FIRST_LEVEL_WITH_SETTINGS;
     if (err == 0 || err == -ERR_NOT_FOUND)
         return CTL_OK;
@@ -169,7 +170,7 @@ static int open_chain(const char *from, const struct given *g, uint64_t target, 
     struct errmsg msg = {""};
     if (strcmp(from, "-") == 0) {
         struct stream *stream;
-        int err = stream_open("standard input", dup(STDIN_FILENO), &stream, &msg);
+        int err = stream_open("standard input", dup(STDIN_FILENO), g->key, &stream, &msg);
         if (err == 0)
             err = chain_create(&stream, 1, ret, &msg);
         *ret_name = g_strdup("standard input");
@@ -177,12 +178,17 @@ static int open_chain(const char *from, const struct given *g, uint64_t target, 
     }
     if (g_file_test(from, G_FILE_TEST_IS_REGULAR))
         return ctl_error("restore: %s is a file: give its directory, and its name with --at", from);
-    if (backup_dir_open(from, bad, &s, &msg) < 0)
+    if (backup_dir_open(from, g->key, bad, &s, &msg) < 0)
         return ctl_error("restore: %s", msg.text);
     if (g->skip_damaged)
         backup_dir_accept_cut(s);
     const struct backup_file *f = choose_backup(s, g->at, target);
     warn_of_unusable(s, f, g, bad);
+    if (backup_dir_check_key(s, &msg) < 0) {
+        const int status = ctl_error("restore: %s%s", msg.text, f ? "; it is skipped" : "");
+        if (!f)
+            return status;
+    }
     if (!f)
         return ctl_error("restore: %s has no complete backup%s%s; see raftfsctl backup list", from,
                          g->at ? " that begins with " : "", g->at ? g->at : "");
@@ -193,6 +199,15 @@ static int open_chain(const char *from, const struct given *g, uint64_t target, 
                      "--at NAME",
                      msg.text)
                : CTL_OK;
+}
+
+/* Whoever can write to the directory can rename files and remove the newest, but cannot change this time. */
+static void tell_authentic_time(const char *name, const struct backup_head *h)
+{
+    g_autoptr(GString) time = g_string_new(NULL);
+    append_time(time, h->time_ns);
+    (void)ctl_error("restore: %s has the files of %s, encrypted with key %08x", name, time->str,
+                    h->key_id);
 }
 
 static int explain(int err, const struct errmsg *msg, const struct given *g, const char *from)
@@ -217,6 +232,8 @@ static int restore(struct ctl *ctl, const struct given *g, const char *from)
     struct client *CLEANUP(client_destroy) c = ctl_connect(ctl, true);
     if (!c || open_chain(from, g, client_cluster(c), &chain, &name) != CTL_OK)
         return CTL_FAILED;
+    if (g->key)
+        tell_authentic_time(name, chain_head(chain));
     struct restore_cmd cmd = {
         .client = c,
         .chain = chain,
@@ -260,20 +277,27 @@ int cmd_restore(struct ctl *ctl, const struct ctl_command *self, int argc, char 
     const GOptionEntry entries[] = {
         {"at", 0, 0, G_OPTION_ARG_FILENAME, &g.at,
          "Restore the newest backup whose name begins with NAME", "NAME"},
+        {"key", 0, 0, G_OPTION_ARG_FILENAME, &g.key_file, "Decrypt with the key in this file",
+         "FILE"},
         {"skip-damaged", 0, 0, G_OPTION_ARG_NONE, &g.skip_damaged,
          "Continue past damage in the backup, and list what is missing", NULL},
         {"rate", 0, 0, G_OPTION_ARG_FILENAME, &g.rate, "Limit in bytes per second, e.g. 50M",
          "BYTES"},
         {NULL},
     };
+    struct errmsg msg = {""};
     int status = CTL_USAGE;
     if (ctl_parse(ctl, self, entries, &argc, &argv, 1, 1) &&
         shard_meter_parse_rate(g.rate, &g.bytes_s)) {
         if (g.at && strcmp(argv[1], "-") == 0)
             status = ctl_usage("restore: --at needs a directory");
+        else if (g.key_file && backup_key_load(g.key_file, &g.key, &msg) < 0)
+            status = ctl_error("restore: %s", msg.text);
         else
             status = restore(ctl, &g, argv[1]);
     }
+    backup_key_destroy(g.key);
+    g_free(g.key_file);
     g_free(g.at);
     g_free(g.rate);
     return status;

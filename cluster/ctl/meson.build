@@ -16,6 +16,7 @@ subdir('remote')
 subdir('roll')
 
 raftfsctl = executable('raftfsctl',
+  'backup_list.c', 'backup_newkey.c', 'backup_place.c', 'backup_prune.c', 'backup_verify.c',
   'backup_settings.c', 'backup_snapshot.c', 'backup_take.c',
   'shard_meter.c', 'backup_record.c', 'cmd_backup.c', 'cmd_cert.c', 'cmd_check.c', 'cmd_health.c',
   'cmd_init.c', 'cmd_key.c', 'cmd_leader.c', 'cmd_locks.c', 'cmd_node.c', 'cmd_restore.c', 'cmd_scrub.c',

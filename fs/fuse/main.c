@@ -39,6 +39,7 @@ static void usage(void)
         "  -o replicas=N      number of raftfsd processes of the private store [1]\n"
         "  -o backup=DIR      mount a backup from DIR, read-only and without a cluster\n"
         "  -o at=NAME         the newest backup whose name begins with NAME [the newest]\n"
+        "  -o key=FILE        decrypt the backup with the key in FILE\n"
         "  -o log=FILE        log file in the background [syslog, or raftfs.log in DIR]\n"
         "  -o http=HOST:PORT  serve Prometheus metrics there, e.g. 127.0.0.1:7081 [off]\n"
         "  -o writeback       return from changes before they are durable; much faster over a\n"

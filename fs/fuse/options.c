@@ -22,6 +22,7 @@ static const struct fuse_opt ours[] = {OPTION("data=%s", data),
                                        OPTION("conf=%s", conf),
                                        OPTION("backup=%s", backup),
                                        OPTION("at=%s", at),
+                                       OPTION("key=%s", key),
                                        OPTION("http=%s", http),
                                        OPTION("log=%s", log),
                                        OPTION("replicas=%u", replicas),
@@ -220,11 +221,14 @@ static int settle_backup(struct options *o, struct errmsg *msg)
     const char *conflict = conflict_with_backup(o);
 
     if (!o->backup)
-        return errmsg_set(msg, -ERR_CONFIG, "at= chooses a backup: give backup=DIR, too");
+        return errmsg_set(msg, -ERR_CONFIG, "%s a backup: give backup=DIR, too",
+                          o->at ? "at= chooses" : "key= decrypts");
     if (!*o->backup)
         return errmsg_set(msg, -ERR_CONFIG, "backup= is empty: give a directory of backups");
     if (o->at && !*o->at)
         return errmsg_set(msg, -ERR_CONFIG, "at= is empty: leave it out for the newest backup");
+    if (o->key && !*o->key)
+        return errmsg_set(msg, -ERR_CONFIG, "key= is empty: give the file that has the key");
     if (conflict)
         return errmsg_set(msg, -ERR_CONFIG, "backup= cannot be combined with %s", conflict);
     /* mount(8) passes rw, suid and dev unasked. An old setuid program may have known holes. */
@@ -252,7 +256,7 @@ static int check(struct options *o, struct errmsg *msg)
         return errmsg_set(msg, -ERR_CONFIG, "snapdir=%s: must be a file name, such as .snapshots",
                           o->snapdir);
     int r = look_at_source(o, msg);
-    if (r == 0 && (o->backup || o->at))
+    if (r == 0 && (o->backup || o->at || o->key))
         return settle_backup(o, msg);
     if (r < 0 || o->remount)
         return r;
@@ -354,6 +358,7 @@ void options_finish(struct options *o)
     free(o->data);
     free(o->backup);
     free(o->at);
+    free(o->key);
     free(o->log);
     free(o->http);
     free(o->snapdir);

@@ -14,12 +14,16 @@
 #include <fuse_opt.h>
 #include "cluster/base/err.h"
 
+/* In the environment of a server: the absolute path of key=, as the holder has resolved it. */
+#define OPTIONS_KEY_PATH "RAFTFS_KEY_PATH"
+
 struct options {
     char *source, *mount_point;
     char *conf; /* of a cluster; NULL: a private store */
     char *data, *log;
     char *backup;  /* a directory of backups, in place of both; or NULL */
     char *at;      /* how the name of the backup begins; NULL: the newest */
+    char *key;     /* the file with the backup's key; NULL: it is not encrypted */
     char *http;    /* where to serve figures; NULL: nowhere */
     char *snapdir; /* the name of .snap; empty: none; NULL: the default */
     char *fsname;  /* what the mount table calls the source */

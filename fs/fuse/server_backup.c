@@ -5,6 +5,7 @@
  * The holder knows the backup's id as the mount's cluster, so a later server opens the same backup or fails.
  */
 #include <stdio.h>
+#include <stdlib.h>
 #include "cluster/backup/directory.h"
 #include "cluster/backup/lookup.h"
 #include "cluster/base/level.h"
@@ -35,8 +36,11 @@ static void warn(const struct server *s, const char *problem, const char *conseq
 static bool warn_of_unusable(const struct server *s, const struct backup_dir *dir,
                              const struct backup_file *chosen, const GPtrArray *bad)
 {
-    bool warned = bad->len > 0;
+    bool warned = bad->len > 0 || dir->misfits->len > 0;
+    struct errmsg misfit;
 
+    if (chosen && backup_dir_check_key(dir, &misfit) < 0)
+        warn(s, misfit.text, "it is skipped");
     for (guint i = 0; i < bad->len; i++)
         warn(s, bad->pdata[i], "it cannot be used");
     for (guint i = dir->files->len; i-- > 0 && dir->files->pdata[i] != chosen;) {
@@ -49,6 +53,18 @@ static bool warn_of_unusable(const struct server *s, const struct backup_dir *di
         warned = true;
     }
     return warned;
+}
+
+/* Whoever can write to the directory can rename an old backup, but cannot change its head. */
+static void warn_of_other_name(const struct server *s, const struct backup_file *f)
+{
+    g_autofree char *own = backup_dir_name(&f->head);
+
+    if (!f->head.is_encrypted || s->takes_over || strcmp(own, f->name) == 0)
+        return;
+    g_autofree char *problem = g_strdup_printf("%s was renamed", f->name);
+    g_autofree char *truth = g_strdup_printf("it was written as %s", own);
+    warn(s, problem, truth);
 }
 
 static const struct backup_file *find_by_name(const struct backup_dir *dir, const char *name)
@@ -103,6 +119,7 @@ static int open_file(struct server *s, const struct backup_dir *dir, const struc
         return errmsg_set(msg, r, "%s; see raftfsctl backup list, and choose with at=NAME",
                           msg->text);
     const struct backup_head *head = chain_head(chain);
+    warn_of_other_name(s, f);
     b->lookup = backup_lookup_create(chain, BACKUP_LOOKUP_LIMITS);
     b->source = (struct client_source){.id = head->id,
                                        .shards = (uint16_t)head->shards,
@@ -120,6 +137,8 @@ static int open_newest(struct server *s, const struct backup_dir *dir, const GPt
     const struct backup_file *f = backup_dir_newest(dir, at, 0);
     const bool has_skipped = warn_of_unusable(s, dir, f, bad);
 
+    if (!f && dir->misfits->len > 0)
+        return backup_dir_check_key(dir, msg);
     if (!f)
         return errmsg_set(msg, -ERR_NOT_FOUND,
                           "%s has no complete backup%s%s; see raftfsctl backup list", dir->dir,
@@ -151,16 +170,22 @@ static int open_even_if_incomplete(struct server *s, struct backup_dir *dir,
 
 int mounted_backup_open(struct server *s, struct errmsg *msg)
 {
+    const char *key_path = getenv(OPTIONS_KEY_PATH) ? getenv(OPTIONS_KEY_PATH) : s->options.key;
+    struct backup_key *key CLEANUP(backup_key_destroy) = NULL;
     struct backup_dir *dir CLEANUP(backup_dir_close) = NULL;
     g_autoptr(GPtrArray) bad = g_ptr_array_new_with_free_func(g_free);
-    int r = backup_dir_open(s->told.store, bad, &dir, msg);
+    int r = s->options.key ? backup_key_load(key_path, &key, msg) : 0;
 
+    if (r == 0)
+        r = backup_dir_open(s->told.store, key, bad, &dir, msg);
     if (r < 0)
         return r;
     const struct backup_file *f =
         s->takes_over ? find_by_id(dir, s->told.cluster) : find_by_name(dir, s->options.at);
     if (f)
         return open_even_if_incomplete(s, dir, f, msg);
+    if (s->takes_over && dir->misfits->len > 0)
+        return backup_dir_check_key(dir, msg);
     if (s->takes_over)
         return errmsg_set(msg, -ERR_NOT_FOUND,
                           "the mounted backup is no longer in %s; unmount, and mount another one",

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A backup's stream, from its head to its end, and by key. */
+/* A backup's stream, plain or encrypted, from its head to its end, and by key. */
 #include <fcntl.h>
 #include <unistd.h>
 #include "cluster/backup/lookup.h"
 #include "tests/fuzz/fuzz.h"
+
+static const struct backup_key backup_key = {.secret = {1}, .id = 2};
 
 static void scan_shards(struct backup_lookup *l)
 {
@@ -19,11 +21,11 @@ static void scan_shards(struct backup_lookup *l)
     }
 }
 
-static void read_by_key(const char *path, struct seek_limits limits)
+static void read_by_key(const char *path, const struct backup_key *key, struct seek_limits limits)
 {
     struct stream *s;
     struct chain *chain;
-    if (stream_open(path, open(path, O_RDONLY | O_CLOEXEC), &s, NULL) < 0 ||
+    if (stream_open(path, open(path, O_RDONLY | O_CLOEXEC), key, &s, NULL) < 0 ||
         chain_create(&s, 1, &chain, NULL) < 0)
         return;
     struct backup_lookup *l = backup_lookup_create(chain, limits);
@@ -31,14 +33,14 @@ static void read_by_key(const char *path, struct seek_limits limits)
     backup_lookup_destroy(l);
 }
 
-void fuzz_one(struct bytes in)
+static void read_with(struct bytes in, const struct backup_key *key)
 {
     char *path = g_build_filename(fuzz_dir(), "backup", NULL);
     struct stream *s = NULL;
     struct errmsg msg = {""};
     struct moment_row row;
     fuzz_write(path, in);
-    int rc = stream_open(path, open(path, O_RDONLY | O_CLOEXEC), &s, &msg);
+    int rc = stream_open(path, open(path, O_RDONLY | O_CLOEXEC), key, &s, &msg);
     if (s && in.n % 4 == 0)
         stream_seek_copies(s);
     while (s && rc != 1) { /* also past damage */
@@ -49,12 +51,18 @@ void fuzz_one(struct bytes in)
     }
     ASSERT(rc == 1 || msg.text[0]);
     stream_close(s);
-    read_by_key(path, (struct seek_limits){.probe_bytes = in.n % 2 ? KIB(4) : 0});
+    read_by_key(path, key, (struct seek_limits){.probe_bytes = in.n % 2 ? KIB(4) : 0});
     (void)unlink(path);
     g_free(path);
 }
 
-static void seed(const struct backup_head *h)
+void fuzz_one(struct bytes in)
+{
+    read_with(in, NULL);
+    read_with(in, &backup_key);
+}
+
+static void seed(const struct backup_head *h, const struct backup_key *key)
 {
     char *path = g_build_filename(fuzz_dir(), "seed", NULL), *text;
     const struct moment_row rows[] = {
@@ -64,7 +72,7 @@ static void seed(const struct backup_head *h)
         {bytes_of("\0\1same-as-new", 13), 4, .source = bytes_of("\0\1old-and-new", 13)}};
     gsize n;
     int fd = open(path, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    struct stream_writer *w = writer_create(fd, h);
+    struct stream_writer *w = writer_create(fd, h, key);
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
         if (rows[i].source.n > 0 ? h->shares[1] : rows[i].value.p || h->base)
             ASSERT(writer_add(w, &rows[i]) == 0);
@@ -81,12 +89,13 @@ static void seed(const struct backup_head *h)
 void fuzz_seeds(void)
 {
     struct backup_head h = {.level = 5, .cluster = 1, .id = 2, .shards = 2, .counter = {2, 4}};
-    seed(&h);
+    seed(&h, NULL);
     h.base = 1;
     h.since[1] = 1;
-    seed(&h);
+    seed(&h, NULL);
     h.shares[1] = true;
-    seed(&h);
+    seed(&h, NULL);
     h.base = h.since[1] = 0;
-    seed(&h);
+    seed(&h, NULL);
+    seed(&h, &backup_key);
 }

@@ -68,6 +68,24 @@ static int find_cluster(struct resources *res, struct errmsg *msg)
     return r;
 }
 
+/* Each server reads the file again, so that the holder never has the key. A mistaken value may be the key itself, and is
+ * not shown. */
+static int find_key(const struct resources *res, struct errmsg *msg)
+{
+    g_autofree char *path = realpath(res->options->key, NULL);
+
+    if (!path)
+        return errmsg_set(msg, -ERR_CONFIG, "the file of key=: %s", strerror(errno));
+    if (!g_file_test(path, G_FILE_TEST_IS_REGULAR))
+        return errmsg_set(msg, -ERR_CONFIG,
+                          "key=%s must be a regular file: a restart reads it again", path);
+    if (mount_covers(res->told.mount_point, path))
+        return errmsg_set(msg, -ERR_CONFIG,
+                          "key=%s is under the mount point: mount it somewhere else", path);
+    return setenv(OPTIONS_KEY_PATH, path, 1) < 0 ? errmsg_set(msg, -ERR_NO_MEMORY, "out of memory")
+                                                 : 0;
+}
+
 static int find_backups(struct resources *res, struct errmsg *msg)
 {
     const char *dir = res->options->backup;
@@ -80,7 +98,8 @@ static int find_backups(struct resources *res, struct errmsg *msg)
     if (mount_covers(res->told.mount_point, res->told.store)) /* a restart would wait for itself */
         return errmsg_set(msg, -ERR_CONFIG,
                           "backup=%s is under the mount point: mount it somewhere else", dir);
-    return open_log(res, msg);
+    const int r = res->options->key ? find_key(res, msg) : 0;
+    return r < 0 ? r : open_log(res, msg);
 }
 
 static int lock_private_store(struct resources *res, struct errmsg *msg)

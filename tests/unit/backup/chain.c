@@ -45,7 +45,7 @@ TEST(each_backup_of_a_chain_gives_the_store_of_its_moment)
         names[i] = made_file(&now, dir, base ? &heads[base - 1] : NULL, &heads[i]);
         then[i] = now;
     }
-    T_OK_MSG(backup_dir_open(dir, NULL, &s, &msg), &msg);
+    T_OK_MSG(backup_dir_open(dir, t_key(), NULL, &s, &msg), &msg);
     assert_int_equal(s->files->len, MOMENTS);
     for (unsigned i = 0; i < MOMENTS; i++)
         same_as_file(&then[i], s, names[i]);
@@ -66,7 +66,7 @@ TEST(a_value_that_the_backup_below_lacks_is_noticed)
     m.rows[1][1].version = 2; /* no store does that */
     made_put(&m, 1, 3, "three");
     (void)made_file(&m, dir, &full, &part);
-    T_OK_MSG(backup_dir_open(dir, NULL, &s, &msg), &msg);
+    T_OK_MSG(backup_dir_open(dir, t_key(), NULL, &s, &msg), &msg);
     T_OK_MSG(backup_dir_chain(s, backup_dir_newest(s, NULL, 0), &c, &msg), &msg);
     T_ERR(ERR_CORRUPT, chain_next(c, &row, &msg));
     T_CONTAINS(msg.text, "lacks a value");
@@ -85,10 +85,10 @@ TEST(damage_in_what_is_out_of_date_is_noticed_too)
     const char *name = made_file(&m, dir, NULL, &full);
     made_delete(&m, 3, 1);
     (void)made_file(&m, dir, &full, &part);
-    t_shell(
-        "printf X | dd of=%s/%s bs=1 seek=$(($(stat -c %%s %s/%s) - 60)) conv=notrunc 2>/dev/null",
-        dir, name, dir, name);
-    T_OK_MSG(backup_dir_open(dir, NULL, &s, &msg), &msg);
+    t_shell("printf XXXX | dd of=%s/%s bs=1 seek=$(($(stat -c %%s %s/%s) - 68)) conv=notrunc "
+            "2>/dev/null",
+            dir, name, dir, name);
+    T_OK_MSG(backup_dir_open(dir, t_key(), NULL, &s, &msg), &msg);
     T_OK_MSG(backup_dir_chain(s, backup_dir_newest(s, NULL, 0), &c, &msg), &msg);
     T_ERR(ERR_CORRUPT, chain_next(c, &row, &msg));
     T_CONTAINS(msg.text, name);

@@ -42,7 +42,7 @@ static void write_backup(const char *path, uint64_t id)
         h.since[s] = top;
     }
     int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    struct stream_writer *w = writer_create(fd, &h);
+    struct stream_writer *w = writer_create(fd, &h, t_key());
     for (unsigned i = 0; i < ROWS; i++) {
         uint8_t key[3];
         struct moment_row row = {made_key(i / KEYS, i % KEYS, key), version_of(i, top)};
@@ -73,7 +73,7 @@ static struct backup_dir *open_backups(const char *dir)
 {
     struct backup_dir *s;
     struct errmsg msg = {""};
-    T_OK_MSG(backup_dir_open(dir, NULL, &s, &msg), &msg);
+    T_OK_MSG(backup_dir_open(dir, t_key(), NULL, &s, &msg), &msg);
     return s;
 }
 
@@ -127,7 +127,7 @@ TEST(past_damage_each_row_is_right_or_in_a_gap)
         write_backup(paths[1], 2);
         for (uint64_t n = 1 + rng_below(&r, 3); n > 0; n--) {
             const char *path = paths[rng_below(&r, 2)];
-            uint64_t at = 200 + rng_below(&r, size_of(path) - 200); /* behind the head */
+            uint64_t at = 256 + rng_below(&r, size_of(path) - 256); /* behind the head */
             if (rng_chance(&r, 200000))
                 assert_int_equal(truncate(path, (off_t)at + 1), 0);
             overwrite(path, at, bytes_str("some other bytes"));
@@ -141,7 +141,7 @@ TEST(a_damaged_place_costs_one_section_though_its_header_is_gone)
     const char *dir = t_tmpdir(), *path = t_path(dir, "a.full");
     static const uint8_t zeros[SECTOR];
     write_backup(path, 1);
-    overwrite(path, 200, bytes_of(zeros, 100)); /* within the first one */
+    overwrite(path, 256, bytes_of(zeros, 100)); /* within the first one */
     const unsigned left = read_past_damage(dir, false);
     assert_in_range(ROWS - left, 1, MIB(1) / VALUE);
     int fd = open(path, O_RDONLY | O_CLOEXEC);
@@ -160,7 +160,7 @@ TEST(sections_of_another_backup_within_the_damage_are_passed_over)
     write_backup(path, 1);
     write_backup(other, 2);
     assert_true(g_file_get_contents(other, &text, &n, NULL));
-    overwrite(path, 200, bytes_of(text, n));
+    overwrite(path, 256, bytes_of(text, n));
     assert_true(read_past_damage(dir, false) > 0);
 }
 

@@ -6,7 +6,7 @@ static struct backup_dir *open_backups(const char *dir)
 {
     struct backup_dir *s;
     struct errmsg msg = {""};
-    T_OK_MSG(backup_dir_open(dir, NULL, &s, &msg), &msg);
+    T_OK_MSG(backup_dir_open(dir, t_key(), NULL, &s, &msg), &msg);
     return s;
 }
 

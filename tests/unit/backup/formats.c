@@ -3,7 +3,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 #include "cluster/backup/stream.h"
-#include "tests/lib/t.h"
+#include "tests/unit/backup/keyed.h"
 
 #define B(text) {(const uint8_t *)(text), sizeof(text) - 1}
 
@@ -16,12 +16,13 @@ static const struct moment_row rows[] = {
 };
 
 /* An image is made with BACKUP_IMAGE_WRITE=1, unless it exists. */
-static void write_image(const char *path, const struct backup_head *h, size_t n)
+static void write_image(const char *path, const struct backup_head *h, size_t n,
+                        const struct backup_key *key)
 {
     int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
     if (fd < 0)
         return;
-    struct stream_writer *w = writer_create(fd, h);
+    struct stream_writer *w = writer_create(fd, h, key);
     for (size_t i = 0; i < n; i++)
         T_OK(writer_add(w, &rows[i]));
     T_OK(writer_end(w));
@@ -29,7 +30,7 @@ static void write_image(const char *path, const struct backup_head *h, size_t n)
     close(fd);
 }
 
-static void image_has(const char *path, bool shares, size_t n)
+static void image_has(const char *path, bool shares, size_t n, const struct backup_key *key)
 {
     const struct backup_head h = {.level = shares ? 7 : 6,
                                   .cluster = 9,
@@ -42,8 +43,8 @@ static void image_has(const char *path, bool shares, size_t n)
     struct errmsg msg = {""};
     struct moment_row row;
     if (g_getenv("BACKUP_IMAGE_WRITE"))
-        write_image(path, &h, n);
-    T_OK_MSG(stream_open(path, open(path, O_RDONLY | O_CLOEXEC), &s, &msg), &msg);
+        write_image(path, &h, n, key);
+    T_OK_MSG(stream_open(path, open(path, O_RDONLY | O_CLOEXEC), key, &s, &msg), &msg);
     assert_memory_equal(stream_head(s)->counter, h.counter, sizeof(h.counter));
     assert_memory_equal(stream_head(s)->shares, h.shares, sizeof(h.shares));
     for (size_t i = 0; i < n; i++) {
@@ -57,12 +58,17 @@ static void image_has(const char *path, bool shares, size_t n)
 
 TEST(format_1_is_read)
 {
-    image_has(t_data("backup-v1.full"), false, 3);
+    image_has(t_data("backup-v1.full"), false, 3, NULL);
 }
 
 TEST(format_2_is_read)
 {
-    image_has(t_data("backup-v2.full"), true, ARRAY_LEN(rows));
+    image_has(t_data("backup-v2.full"), true, ARRAY_LEN(rows), NULL);
+}
+
+TEST(format_3_is_read)
+{
+    image_has(t_data("backup-v3.full"), true, ARRAY_LEN(rows), t_known_key());
 }
 
 T_MAIN()

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reading backups by key: random chains, with and without damage, and values that look like sections. */
+/* Reading backups by key: random chains, with and without damage or forgery, and values that look like sections. */
 #include <string.h>
 #include "tests/unit/backup/sections.h"
 
@@ -21,7 +21,8 @@ struct history {
     struct cell cells[SHARDS][KEYS];
     struct backup_head head; /* of the next backup */
     unsigned n;
-    struct enc files[FILES]; /* the oldest first */
+    struct enc files[FILES];      /* the oldest first */
+    const struct backup_key *key; /* of all of them; or NULL */
 };
 
 static void history_finish_p(struct history *h)
@@ -123,16 +124,26 @@ static struct history random_history(uint64_t seed, unsigned files)
     return h;
 }
 
+static struct history encrypted_history(uint64_t seed, unsigned files)
+{
+    struct history h = random_history(seed, files);
+    h.key = t_known_key();
+    for (unsigned i = 0; i < files; i++)
+        encrypt_file(&h.files[i], i + 1, h.key);
+    return h;
+}
+
 /* --- reading them --- */
 
-static struct chain *chain_of(const struct enc *files, unsigned n)
+static struct chain *chain_of(const struct enc *files, unsigned n, const struct backup_key *key)
 {
     struct stream *streams[FILES];
     struct errmsg msg = {""};
     struct chain *chain = NULL;
     for (unsigned i = 0; i < n; i++)
-        T_OK_MSG(stream_open("file", memory_file(enc_view(&files[n - 1 - i])), &streams[i], &msg),
-                 &msg);
+        T_OK_MSG(
+            stream_open("file", memory_file(enc_view(&files[n - 1 - i])), key, &streams[i], &msg),
+            &msg);
     T_OK_MSG(chain_create(streams, n, &chain, &msg), &msg);
     return chain;
 }
@@ -142,7 +153,7 @@ static struct backup_lookup *lookup_of(struct history *h)
 {
     const size_t row_bytes = (size_t)64 << rng_below(&h->rng, 10);
     const size_t probe_bytes = (size_t)64 << rng_below(&h->rng, 10);
-    return backup_lookup_create(chain_of(h->files, h->n),
+    return backup_lookup_create(chain_of(h->files, h->n, h->key),
                                 (struct seek_limits){row_bytes, probe_bytes});
 }
 
@@ -212,7 +223,7 @@ static unsigned check_reads(struct history *h)
 
 static void check_chain_next(const struct history *h)
 {
-    struct chain *chain CLEANUP(chain_destroy) = chain_of(h->files, h->n);
+    struct chain *chain CLEANUP(chain_destroy) = chain_of(h->files, h->n, h->key);
     struct errmsg msg = {""};
     struct moment_row row;
     for (unsigned i = 0; i < SHARDS * KEYS; i++) {
@@ -232,7 +243,7 @@ TEST(random_chains_with_clones_and_deletions_read_as_chain_next_does)
 {
     for (unsigned round = 0; round < t_rounds(120); round++) {
         struct history h CLEANUP(history_finish) =
-            random_history(t_seed() + round, 1 + round % FILES);
+            (round % 5 ? random_history : encrypted_history)(t_seed() + round, 1 + round % FILES);
         check_chain_next(&h);
         assert_int_equal(check_reads(&h), 0);
     }
@@ -287,6 +298,8 @@ static void damage_random_chains(damage_fn *damage)
         struct history h CLEANUP(history_finish) = random_history(t_seed() + round, 3);
         damage_each_section(&h, damage);
     }
+    struct history h CLEANUP(history_finish) = encrypted_history(t_seed(), 2);
+    damage_each_section(&h, damage);
 }
 
 TEST(with_a_flipped_bit_in_any_section_each_read_is_right_or_fails)
@@ -315,7 +328,7 @@ TEST(every_value_that_a_restore_would_save_from_a_damaged_file_can_be_read)
         for (unsigned i = 0; i <= round % 8; i++)
             flip_a_bit(h.files, section_end(h.files, 0), h.files[0].n, &h.rng);
         struct backup_lookup *l CLEANUP(backup_lookup_destroy) = lookup_of(&h);
-        struct chain *chain CLEANUP(chain_destroy) = chain_of(h.files, 1);
+        struct chain *chain CLEANUP(chain_destroy) = chain_of(h.files, 1, NULL);
         struct errmsg msg;
         struct moment_row row;
         chain_skip_damage(chain, ignore_damage, NULL);
@@ -323,6 +336,152 @@ TEST(every_value_that_a_restore_would_save_from_a_damaged_file_can_be_read)
             assert_true(check_get(&h, l, row.key.p[1], row.key.p[2]) || row.source.n > 0);
     }
 }
+
+/* --- forgery: the checksums are right, and the file is the only one of its history, with the id 1 --- */
+
+static struct section header_at(const struct enc *file, size_t at)
+{
+    struct section f;
+    assert_true(section_decode(file->p + at, &f));
+    return f;
+}
+
+/* Numbers all sections behind the head consecutively. */
+static void renumber(struct enc *file)
+{
+    uint32_t number = 1;
+    for (size_t at = section_end(file, 0); at < file->n; at = section_end(file, at)) {
+        struct section f = header_at(file, at);
+        f.number = number++;
+        rewrite_section(file, at, 1, f);
+    }
+}
+
+static void replace(struct enc *file, size_t at, size_t end, struct bytes sections)
+{
+    struct enc old CLEANUP(enc_finish) = *file;
+    *file = (struct enc){0};
+    enc_raw(file, old.p, at);
+    enc_raw(file, sections.p, sections.n);
+    enc_raw(file, old.p + end, old.n - end);
+    renumber(file);
+}
+
+static void forge_contents(struct enc *file, size_t at, size_t end, struct rng *rng)
+{
+    flip_a_bit(file, at + SECTION_HEAD, end, rng);
+    renumber(file);
+}
+
+static void forge_kind_or_flag(struct enc *file, size_t at, size_t end UNUSED,
+                               struct rng *rng UNUSED)
+{
+    struct section f = header_at(file, at);
+    if (f.kind == 'E')
+        f.kind = 'G';
+    else
+        f.has_copies = !f.has_copies;
+    rewrite_section(file, at, 1, f);
+}
+
+static void forge_removal(struct enc *file, size_t at, size_t end, struct rng *rng UNUSED)
+{
+    replace(file, at, end, BYTES_NONE);
+}
+
+static void forge_early_end(struct enc *file, size_t at, size_t end, struct rng *rng UNUSED)
+{
+    replace(file, at, MAX(end, file->n - SECTION_HEAD - END_BYTES - CIPHER_TAG_BYTES), BYTES_NONE);
+}
+
+static void forge_plain_end(struct enc *file, size_t at, size_t end UNUSED, struct rng *rng UNUSED)
+{
+    const uint32_t number = header_at(file, at).number;
+    file->n = at;
+    append_end(file, 1, number, (struct backup_totals){0});
+}
+
+static void forge_swap(struct enc *file, size_t at, size_t end, struct rng *rng UNUSED)
+{
+    struct enc both CLEANUP(enc_finish) = {0};
+    const size_t next_end = end < file->n ? section_end(file, end) : end;
+    enc_raw(&both, file->p + end, next_end - end);
+    enc_raw(&both, file->p + at, next_end > end ? end - at : 0);
+    replace(file, at, next_end, enc_view(&both));
+}
+
+/* From another encryption of the same rows with the same key, as after a backup has started again. */
+static void forge_transplant(struct enc *file, size_t at, size_t end, struct rng *rng UNUSED)
+{
+    struct history other CLEANUP(history_finish) = encrypted_history(t_seed(), 1);
+    replace(file, at, end, bytes_of(other.files->p + at, end - at));
+}
+
+/* As `restore --skip-damaged` reads: each row is right, and each that is missing lies in a gap. */
+static void check_past_damage(const struct history *h)
+{
+    struct chain *chain CLEANUP(chain_destroy) = chain_of(h->files, 1, h->key);
+    bool came[SHARDS][KEYS] = {};
+    struct errmsg msg;
+    struct moment_row row;
+    chain_skip_damage(chain, ignore_damage, NULL);
+    while (chain_next(chain, &row, &msg) == 0) {
+        const struct cell *c = &h->cells[row.key.p[1]][row.key.p[2]];
+        assert_true(row.version == c->version &&
+                    (row.source.n || bytes_eq(row.value, value_of(c))));
+        came[row.key.p[1]][row.key.p[2]] = true;
+    }
+    for (unsigned i = 0; i < SHARDS * KEYS; i++)
+        assert_true(!h->cells[i / KEYS][i % KEYS].version || came[i / KEYS][i % KEYS] ||
+                    chain_in_gap(chain, KEY_OF(i / KEYS, i % KEYS)));
+}
+
+static void check_is_noticed(const struct history *h)
+{
+    struct chain *chain CLEANUP(chain_destroy) = chain_of(h->files, 1, h->key);
+    struct errmsg msg;
+    struct moment_row row;
+    int rc = 0;
+    assert_int_not_equal(stream_ending_of(chain_stream(chain, 0)), STREAM_WITH_GAPS);
+    while (rc == 0)
+        rc = chain_next(chain, &row, &msg);
+    T_ERR(ERR_CORRUPT, rc);
+}
+
+TEST(a_forged_section_is_noticed_and_gives_neither_wrong_bytes_nor_an_absent_key)
+{
+    static damage_fn *const forgeries[] = {forge_contents,  forge_kind_or_flag, forge_removal,
+                                           forge_early_end, forge_plain_end,    forge_swap,
+                                           forge_transplant};
+    struct history h CLEANUP(history_finish) = encrypted_history(t_seed(), 1);
+    struct enc intact CLEANUP(enc_finish) = {0}, *file = h.files;
+    enc_raw(&intact, file->p, file->n);
+    for (size_t i = 0; i < ARRAY_LEN(forgeries); i++)
+        for (size_t at = section_end(file, 0); at < intact.n; at = section_end(file, at)) {
+            forgeries[i](file, at, section_end(file, at), &h.rng);
+            (void)check_reads(&h);
+            check_past_damage(&h);
+            check_is_noticed(&h);
+            enc_reset(file);
+            enc_raw(file, intact.p, intact.n);
+        }
+}
+
+TEST(a_head_that_is_forged_in_any_byte_is_refused)
+{
+    struct history h CLEANUP(history_finish) = encrypted_history(t_seed(), 1);
+    const struct section head = header_at(h.files, 0);
+    for (size_t at = SECTION_HEAD; at < SECTION_HEAD + head.stored; at++) {
+        const uint8_t bit = (uint8_t)(1U << rng_below(&h.rng, 8));
+        struct stream *s CLEANUP(stream_close) = NULL;
+        h.files->p[at] ^= bit;
+        rewrite_section(h.files, 0, 0, head);
+        assert_true(stream_open("file", memory_file(enc_view(h.files)), h.key, &s, NULL) < 0);
+        h.files->p[at] ^= bit;
+    }
+}
+
+/* --- lost rows, and versions --- */
 
 static void put(struct history *h, unsigned key, uint64_t body)
 {
@@ -383,7 +542,7 @@ static void assert_does_not_mislead(struct bytes carried)
     struct enc file CLEANUP(enc_finish) = {0};
     append_backup(&file, OUTER_ID, "outer", carried);
     struct backup_lookup *l CLEANUP(backup_lookup_destroy) =
-        backup_lookup_create(chain_of(&file, 1), BACKUP_LOOKUP_LIMITS);
+        backup_lookup_create(chain_of(&file, 1, NULL), BACKUP_LOOKUP_LIMITS);
     for (unsigned key = 0; key < OUTER_ROWS; key++) {
         struct arena a CLEANUP(arena_finish) = {0};
         struct kv_result r = {0};
@@ -415,7 +574,7 @@ TEST(a_file_that_is_cut_at_the_end_of_a_backup_inside_it_is_not_whole)
     append_head(&file, &(struct backup_head){.id = OUTER_ID, .shards = 1, .counter = {1}});
     append_one_row(&file, OUTER_ID, 0, enc_view(&inner));
     struct backup_lookup *l CLEANUP(backup_lookup_destroy) =
-        backup_lookup_create(chain_of(&file, 1), BACKUP_LOOKUP_LIMITS);
+        backup_lookup_create(chain_of(&file, 1, NULL), BACKUP_LOOKUP_LIMITS);
     T_ERR(ERR_CORRUPT, backup_lookup_check_ends(l, NULL));
 }
 

@@ -44,7 +44,7 @@ static struct backup_head head_of(struct made *m, const struct backup_head *base
 void made_write(struct made *m, const struct backup_head *base, int fd, struct backup_head *ret)
 {
     struct backup_head h = head_of(m, base);
-    struct stream_writer *w = writer_create(fd, &h);
+    struct stream_writer *w = writer_create(fd, &h, t_key());
     for (unsigned s = 0; s < MADE_SHARDS; s++)
         for (unsigned k = 0; k < MADE_KEYS && head_has(&h, s); k++) {
             const struct made_row *r = &m->rows[s][k];
@@ -68,7 +68,7 @@ const char *made_file(struct made *m, const char *dir, const struct backup_head 
     struct errmsg msg = {""};
     char *name;
     int fd;
-    T_OK_MSG(backup_dir_open(dir, NULL, &s, &msg), &msg);
+    T_OK_MSG(backup_dir_open(dir, t_key(), NULL, &s, &msg), &msg);
     T_OK_MSG(backup_dir_lock(s, &msg), &msg);
     T_OK_MSG(backup_dir_begin(s, &fd, &msg), &msg);
     made_write(m, base, fd, ret);

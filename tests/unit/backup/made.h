@@ -3,7 +3,7 @@
 #pragma once
 
 #include "cluster/backup/directory.h"
-#include "tests/lib/t.h"
+#include "tests/unit/backup/keyed.h"
 
 #define MADE_SHARDS 16 /* as the fake cluster of tests/unit/fs */
 #define MADE_KEYS   16 /* of a shard */

@@ -1,11 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
-foreach name : ['chain', 'damage', 'directory', 'formats', 'gaps', 'settings_file', 'sorter', 'stream', 'verified']
-  test('backup_' + name,
-    executable('test_backup_' + name, name + '.c', 'made.c',
-      include_directories: root, implicit_include_directories: false,
-      link_args: name == 'damage' ? ['-Wl,--wrap=read'] : [],
-      dependencies: [backup_stream_dep, t_dep]),
-    suite: 'unit')
+encrypted = {'BACKUP_ENCRYPTED': '1'} # keyed.h
+foreach name : ['chain', 'damage', 'directory', 'formats', 'gaps', 'key', 'settings_file', 'sorter', 'stream', 'verified']
+  program = executable('test_backup_' + name, name + '.c', 'made.c',
+    include_directories: root, implicit_include_directories: false,
+    link_args: name == 'damage' ? ['-Wl,--wrap=read'] : [],
+    dependencies: [backup_stream_dep, t_dep])
+  test('backup_' + name, program, suite: 'unit')
+  if name in ['chain', 'damage', 'gaps', 'settings_file', 'stream']
+    test('backup_' + name + '-encrypted', program, env: encrypted, suite: 'unit')
+  endif
 endforeach
 # On a cluster in the test's own process.
 test('backup_restore',
@@ -14,12 +17,12 @@ test('backup_restore',
     link_with: [fs_fixture, kv_fixture],
     dependencies: [backup_stream_dep, fs_dep, client_txn_dep, kv_dep, t_dep, threads]),
   suite: 'unit')
-test('backup_sharing',
-  executable('test_backup_sharing', 'sharing.c', '../../../cluster/backup/restore.c', '../../../cluster/backup/save.c',
-    include_directories: root, implicit_include_directories: false,
-    link_with: [fs_fixture, kv_fixture],
-    dependencies: [backup_stream_dep, fs_dep, client_txn_dep, kv_dep, t_dep, threads]),
-  suite: 'unit', timeout: 120)
+program = executable('test_backup_sharing', 'sharing.c', '../../../cluster/backup/restore.c', '../../../cluster/backup/save.c',
+  include_directories: root, implicit_include_directories: false,
+  link_with: [fs_fixture, kv_fixture],
+  dependencies: [backup_stream_dep, fs_dep, client_txn_dep, kv_dep, t_dep, threads])
+test('backup_sharing', program, suite: 'unit', timeout: 120)
+test('backup_sharing-encrypted', program, args: 'a_*clone*', env: encrypted, suite: 'unit', timeout: 120)
 test('backup_lookup',
   executable('test_backup_lookup', 'lookup.c', 'sections.c',
     include_directories: root, implicit_include_directories: false,

@@ -13,7 +13,7 @@ static int restore(struct client *c, const char *dir, const char *name, struct e
     struct backup_dir *CLEANUP(backup_dir_close) s = NULL;
     struct chain *CLEANUP(chain_destroy) chain = NULL;
     struct restore_progress p;
-    T_OK_MSG(backup_dir_open(dir, NULL, &s, msg), msg);
+    T_OK_MSG(backup_dir_open(dir, t_key(), NULL, &s, msg), msg);
     T_OK_MSG(backup_dir_chain(s, backup_dir_newest(s, name, 0), &chain, msg), msg);
     return restore_run(c, chain, &quick, &p, msg);
 }
@@ -163,7 +163,7 @@ TEST(an_intact_copy_leaves_nothing_of_a_repair_that_broke_off)
     const struct restore_options o = {.timeout_ms = 1000, .repair = repair_halfway, .ctx = first};
     fill(&m, "value");
     t_shell("head -c -60 %s/%s >%s/cut.full", dir, made_file(&m, dir, NULL, &h), bad);
-    T_OK_MSG(backup_dir_open(bad, NULL, &s, &msg), &msg);
+    T_OK_MSG(backup_dir_open(bad, t_key(), NULL, &s, &msg), &msg);
     backup_dir_accept_cut(s);
     T_OK_MSG(backup_dir_chain(s, backup_dir_newest(s, NULL, 0), &chain, &msg), &msg);
     chain_skip_damage(chain, ignore_damage, NULL);

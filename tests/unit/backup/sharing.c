@@ -9,6 +9,7 @@
 #include "cluster/base/codec.h"
 #include "cluster/base/level.h"
 #include "tests/unit/fs/fake_client.h"
+#include "tests/unit/backup/keyed.h"
 
 #define SHARDS 3 /* that are used */
 #define FILES  6
@@ -167,7 +168,7 @@ static uint64_t distinct_bytes(void)
 static struct backup_dir *open_backups(void)
 {
     struct backup_dir *s = NULL;
-    T_OK(backup_dir_open(m.dir, NULL, &s, NULL));
+    T_OK(backup_dir_open(m.dir, t_key(), NULL, &s, NULL));
     return s;
 }
 
@@ -185,7 +186,8 @@ static uint64_t back_up_with(unsigned files)
     int fd;
     T_OK(backup_dir_lock(s, &msg));
     const struct backup_file *f = backup_dir_newest(s, NULL, 0);
-    const struct save_options o = {.base = f ? &f->head : NULL, .base_paths = paths};
+    const struct save_options o = {
+        .base = f ? &f->head : NULL, .base_paths = paths, .key = t_key()};
     for (unsigned i = 0; f && i < files; f = backup_dir_base(s, f))
         paths[i++] = t_path(m.dir, f->name);
     T_OK(backup_dir_begin(s, &fd, &msg));

@@ -28,7 +28,7 @@ static int read_stream(const char *path, struct errmsg *msg)
 {
     struct stream *CLEANUP(stream_close) s = NULL;
     struct moment_row row;
-    int rc = stream_open(path, open(path, O_RDONLY | O_CLOEXEC), &s, msg);
+    int rc = stream_open(path, open(path, O_RDONLY | O_CLOEXEC), t_key(), &s, msg);
     while (rc == 0)
         rc = stream_next(s, &row, msg);
     return rc == 1 ? 0 : rc;
@@ -92,7 +92,7 @@ TEST(the_largest_row_comes_back)
     for (size_t i = 0; i < VALUE_MAX; i++)
         value[i] = (uint8_t)rng_next(&r);
     int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-    struct stream_writer *w = writer_create(fd, &h);
+    struct stream_writer *w = writer_create(fd, &h, t_key());
     row = (struct moment_row){bytes_of(key, KEY_MAX - 1), 1, bytes_of(value, VALUE_MAX - 1000)};
     T_OK(writer_add(w, &row));
     row = (struct moment_row){bytes_of(key, KEY_MAX), 2, bytes_of(value, VALUE_MAX)};
@@ -102,7 +102,7 @@ TEST(the_largest_row_comes_back)
 
     struct stream *CLEANUP(stream_close) s = NULL;
     assert_int_equal(lseek(fd, 0, SEEK_SET), 0);
-    T_OK_MSG(stream_open(path, fd, &s, &msg), &msg);
+    T_OK_MSG(stream_open(path, fd, t_key(), &s, &msg), &msg);
     T_OK_MSG(stream_next(s, &row, &msg), &msg);
     T_OK_MSG(stream_next(s, &row, &msg), &msg);
     assert_true(bytes_eq(row.key, bytes_of(key, KEY_MAX)));

@@ -156,7 +156,7 @@ static void open_backup(void)
     add_tree();
     int fd = memory_file(enc_view(&file));
     T_OK(ftruncate(fd, (off_t)(file.n + SECTIONS * SECTION_BYTES + SECTION_HEAD + END_BYTES)));
-    T_OK(stream_open("computed", fd, &stream, NULL));
+    T_OK(stream_open("computed", fd, NULL, &stream, NULL));
     T_OK(chain_create(&stream, 1, &chain, NULL));
     computed.lookup = backup_lookup_create(chain, BACKUP_LOOKUP_LIMITS);
     T_OK(backup_lookup_check_ends(computed.lookup, NULL));

@@ -17,7 +17,7 @@ static struct backup_dir *make_backups(void)
     made_file(&m, dir, &passed, &other);
     made_file(&m, dir, &full, &other);
     made_file(&m, dir, NULL, &other);
-    T_OK(backup_dir_open(dir, NULL, &s, NULL));
+    T_OK(backup_dir_open(dir, t_key(), NULL, &s, NULL));
     T_OK(verified_note(s, s->files->pdata[PASSED], PASSED_S, NULL));
     return s;
 }
