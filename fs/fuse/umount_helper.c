@@ -19,6 +19,7 @@
 #include <unistd.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/log.h"
+#include "cluster/base/proc.h"
 #include "fs/fuse/mount.h"
 
 #define TYPE      "fuse.raftfs"
@@ -136,7 +137,7 @@ static bool find_mount(const char *target, struct mounted *ret)
 
 static bool runs_as(pid_t pid, uid_t uid)
 {
-    g_autofree char *path = g_strdup_printf("/proc/%d/status", (int)pid);
+    g_autofree char *path = g_strdup_printf("/proc/%d/status", (int)proc_number(pid));
     g_autofree char *line = g_strdup_printf("\nUid:\t%u\t", (unsigned)uid);
     g_autofree char *status = NULL;
 

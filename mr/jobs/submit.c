@@ -3,6 +3,7 @@
  * Submission: a spec that was written becomes a job. A dirty FLUSH checks it and makes the job
  * `submitted` (again, if more is written); the RELEASE launches it: `queued`, once.
  */
+#include "cluster/base/proc.h"
 #include "mr/jobs/submit_impl.h"
 #include "mr/preview.h"
 
@@ -170,8 +171,8 @@ static int make_dir(struct submit *s, struct job_record *j)
  * rewritten or renamed. The process may be gone, and its number used again. */
 static uint32_t umask_of(const struct volume_caller *who)
 {
-    g_autofree char *path = g_strdup_printf("/proc/%u/status", who->pid), *status = NULL;
-    g_autofree char *fsuid = g_strdup_printf("\t%u\nGid:", who->uid);
+    g_autofree char *path = g_strdup_printf("/proc/%d/status", (int)proc_number((pid_t)who->pid));
+    g_autofree char *fsuid = g_strdup_printf("\t%u\nGid:", who->uid), *status = NULL;
     if (who->umask)
         return who->umask & 0777;
     bool found = g_file_get_contents(path, &status, NULL, NULL) && strstr(status, fsuid);

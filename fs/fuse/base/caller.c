@@ -7,6 +7,7 @@
 #include <time.h>
 #include <unistd.h>
 #include "cluster/base/defs.h"
+#include "cluster/base/proc.h"
 #include "cluster/base/thread.h"
 #include "fs/fuse/base/caller.h"
 
@@ -32,13 +33,13 @@ static bool is_reaped(pid_t pid)
 }
 
 /* A file of /proc/PID. NULL: the thread is gone, or hidden from us: it has a PID namespace that
- * ours does not see (then pid is 0), or hidepid= keeps us out. */
+ * ours does not see (then pid is 0), hidepid= keeps us out, or /proc is not ours. */
 static FILE *proc_open(pid_t pid, const char *name, bool *ret_gone)
 {
     char path[40];
 
     (void)snprintf(path, sizeof(path), "/proc/%d/%s", (int)pid, name);
-    FILE *f = pid ? fopen(path, "re") : NULL;
+    FILE *f = pid && proc_is_ours() ? fopen(path, "re") : NULL;
     *ret_gone = !f && is_reaped(pid);
     return f;
 }
@@ -179,7 +180,7 @@ bool caller_exists(pid_t process)
 enum caller_teardown caller_teardown(pid_t process)
 {
     g_autofree char *path = g_strdup_printf("/proc/%d/task", (int)process);
-    g_autoptr(GDir) threads = g_dir_open(path, 0, NULL);
+    g_autoptr(GDir) threads = proc_is_ours() ? g_dir_open(path, 0, NULL) : NULL;
     enum caller_teardown found = TEARDOWN_NONE;
     char line[STATUS_LINE_MAX];
 

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 #include "cluster/base/log.h"
+#include "cluster/base/proc.h"
 
 enum { MAP_UIDS, MAP_GIDS, MAP_PROJECTS, MAPS };
 static const char *const map_names[MAPS] = {"uid_map", "gid_map", "projid_map"};
@@ -14,8 +15,6 @@ static const char *const map_names[MAPS] = {"uid_map", "gid_map", "projid_map"};
 static bool trusts_hidden_root;
 
 static pthread_once_t own_once = PTHREAD_ONCE_INIT;
-static bool
-    proc_is_ours; /* it numbers processes as our PID namespace does, and so as requests do */
 static char *own_maps[MAPS]; /* NULL: the kernel has no user namespaces */
 
 /* NULL: it cannot be read. */
@@ -24,14 +23,11 @@ static char *read_proc(pid_t pid, const char *name)
     char path[40], *text = NULL;
 
     (void)snprintf(path, sizeof(path), "/proc/%d/%s", (int)pid, name);
-    return pid && g_file_get_contents(path, &text, NULL, NULL) ? text : NULL;
+    return pid && proc_is_ours() && g_file_get_contents(path, &text, NULL, NULL) ? text : NULL;
 }
 
 static void read_own(void)
 {
-    g_autofree char *self = g_file_read_link("/proc/self", NULL);
-
-    proc_is_ours = self && strtol(self, NULL, 10) == getpid();
     for (unsigned i = 0; i < MAPS; i++)
         own_maps[i] = read_proc(getpid(), map_names[i]);
 }
@@ -67,7 +63,7 @@ static bool read_namespace(pid_t pid, struct capabilities *c)
 char *caller_status(pid_t pid)
 {
     (void)pthread_once(&own_once, read_own);
-    return proc_is_ours ? read_proc(pid, "status") : NULL;
+    return read_proc(pid, "status");
 }
 
 /* The name of the program cannot imitate a line: its newlines are escaped. */

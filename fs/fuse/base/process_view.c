@@ -10,6 +10,7 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 #include "cluster/base/clock.h"
+#include "cluster/base/proc.h"
 #include "cluster/base/thread.h"
 #include "fs/fuse/base/caller_privilege.h"
 
@@ -37,21 +38,9 @@ static uint64_t number_after(const char *text, const char *label, int base)
 
 /* --- the processes --- */
 
-/* A /proc of another PID namespace has strangers under the numbers that requests have. */
-static bool is_our_proc(void)
-{
-    static gsize answer; /* 1: no; 2: yes */
-
-    if (g_once_init_enter(&answer)) {
-        g_autofree char *own = caller_status(getpid());
-        g_once_init_leave(&answer, own ? 2 : 1);
-    }
-    return answer == 2;
-}
-
 GArray *process_list(void)
 {
-    g_autoptr(GDir) dir = is_our_proc() ? g_dir_open("/proc", 0, NULL) : NULL;
+    g_autoptr(GDir) dir = proc_is_ours() ? g_dir_open("/proc", 0, NULL) : NULL;
     GArray *all = g_array_new(FALSE, FALSE, sizeof(pid_t));
 
     for (const char *name; dir && (name = g_dir_read_name(dir));) {
@@ -78,7 +67,7 @@ uint64_t process_identity(pid_t process)
     struct stat st;
 
     (void)snprintf(path, sizeof(path), "/proc/%d", (int)process);
-    return is_our_proc() && stat(path, &st) == 0 ? st.st_ino : 0;
+    return proc_is_ours() && stat(path, &st) == 0 ? st.st_ino : 0;
 }
 
 /* Only setsid(2) takes a process out of its parent's session, and it makes it a leader. */
@@ -124,7 +113,8 @@ static void *read_stat(void *shared)
     struct stat_read *r = shared;
     g_autofree char *path = g_strdup_printf("/proc/%d/stat", (int)r->process);
     g_autofree char *text = NULL;
-    const char *name_end = g_file_get_contents(path, &text, NULL, NULL) ? strrchr(text, ')') : NULL;
+    const bool is_shown = proc_is_ours() && g_file_get_contents(path, &text, NULL, NULL);
+    const char *name_end = is_shown ? strrchr(text, ')') : NULL;
     g_auto(GStrv) fields = g_strsplit(name_end ? name_end + strlen(") ") : "", " ", 0);
 
     r->is_known = g_strv_length(fields) > r->field - STAT_STATE;
@@ -172,13 +162,20 @@ struct descriptor {
     bool is_writable, is_only_path;
 };
 
+static GDir *list_descriptors(pid_t process)
+{
+    g_autofree char *path = g_strdup_printf("/proc/%d/fdinfo", (int)process);
+
+    return proc_is_ours() ? g_dir_open(path, 0, NULL) : NULL;
+}
+
 /* The lines that all kinds of files have come first. */
 static bool read_descriptor(pid_t process, const char *number, struct descriptor *ret)
 {
     char path[PATH_SIZE], text[256];
 
     (void)snprintf(path, sizeof(path), "/proc/%d/fdinfo/%s", (int)process, number);
-    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    const int fd = proc_is_ours() ? open(path, O_RDONLY | O_CLOEXEC) : -1;
     if (fd < 0)
         return false;
     const ssize_t n = read(fd, text, sizeof(text) - 1);
@@ -224,8 +221,7 @@ static bool is_on_our_mount(pid_t process, const struct descriptor *d)
 
 bool process_find_file(pid_t process, process_file_fn *matches, const void *ctx, uint64_t *ret_ino)
 {
-    g_autofree char *path = g_strdup_printf("/proc/%d/fdinfo", (int)process);
-    g_autoptr(GDir) dir = g_dir_open(path, 0, NULL);
+    g_autoptr(GDir) dir = list_descriptors(process);
     uint64_t our_mount = 0;
     bool is_shown = false;
     struct descriptor d;
@@ -248,8 +244,7 @@ bool process_has_as_stderr(pid_t thread, uint64_t ino)
 {
     struct descriptor d;
 
-    return is_our_proc() && read_descriptor(thread, "2", &d) && d.ino == ino &&
-           is_on_our_mount(thread, &d);
+    return read_descriptor(thread, "2", &d) && d.ino == ino && is_on_our_mount(thread, &d);
 }
 
 /* --- duplicates --- */
@@ -278,8 +273,7 @@ static int find_by_hint(pid_t process, uint64_t ino)
 
 static int find_by_search(pid_t process, uint64_t ino)
 {
-    g_autofree char *path = g_strdup_printf("/proc/%d/fdinfo", (int)process);
-    g_autoptr(GDir) dir = g_dir_open(path, 0, NULL);
+    g_autoptr(GDir) dir = list_descriptors(process);
     struct descriptor d;
     int found = -1;
 

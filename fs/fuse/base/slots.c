@@ -12,6 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "cluster/base/log.h"
+#include "cluster/base/proc.h"
 #include "cluster/base/thread.h"
 #include "fs/fuse/base/held_locks.h"
 #include "fs/opcodes.h"
@@ -448,7 +449,8 @@ static bool is_own_thread(uint32_t pid)
 /* umount(8) and its helper look at the mount point first, and go on if that fails. */
 static bool is_unmounting(const struct fuse_in_header *h)
 {
-    g_autofree char *path = g_strdup_printf("/proc/%u/comm", h->pid), *name = NULL;
+    g_autofree char *path = g_strdup_printf("/proc/%d/comm", (int)proc_number((pid_t)h->pid));
+    g_autofree char *name = NULL;
 
     return h->nodeid == FUSE_ROOT_ID && g_file_get_contents(path, &name, NULL, NULL) &&
            g_str_has_prefix(name, "umount");

@@ -11,6 +11,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 #include "cluster/base/log.h"
+#include "cluster/base/proc.h"
 #include "fs/fuse/mount.h"
 #include "fs/fuse/restart/ipc.h"
 #include "fs/fuse/umount_helper.h"
@@ -66,7 +67,7 @@ int restart_accept(int listener)
 /* An abstract socket belongs to a network namespace. Only root can follow the holder into another. */
 static void join_network(pid_t holder)
 {
-    g_autofree char *path = g_strdup_printf("/proc/%d/ns/net", (int)holder);
+    g_autofree char *path = g_strdup_printf("/proc/%d/ns/net", (int)proc_number(holder));
     const int fd = open(path, O_RDONLY | O_CLOEXEC);
 
     if (fd < 0)

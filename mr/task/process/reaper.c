@@ -3,6 +3,7 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <sched.h>
 #include <signal.h>
@@ -16,6 +17,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 #include "cluster/base/fd.h"
+#include "cluster/base/proc.h"
 #include "mr/base/cgroup.h"
 #include "mr/task/confine/raftfs_mounts.h"
 #include "mr/task/taskio.h"
@@ -36,14 +38,30 @@ static pid_t parent_of(const char *pid)
     return after && sscanf(after + 1, " %*c %d", &parent) == 1 ? parent : 0;
 }
 
+/* number: as /proc has it. If that is not ours, kill(2) would hit another process. */
+static void kill_listed(pid_t number)
+{
+    char path[32];
+    if (proc_is_ours()) {
+        kill(number, SIGKILL);
+        return;
+    }
+    (void)snprintf(path, sizeof path, "/proc/%d", (int)number);
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd >= 0)
+        (void)syscall(SYS_pidfd_send_signal, fd, SIGKILL, NULL, 0U);
+    close_fd(&fd);
+}
+
 /* For kernels that do not list a process's children: looks at all processes. */
 static bool find_and_kill_children(void)
 {
-    DIR *d = opendir("/proc");
+    const pid_t self = proc_number(getpid());
+    DIR *d = self ? opendir("/proc") : NULL;
     struct dirent *e;
     while (d && (e = readdir(d)))
-        if (*e->d_name >= '1' && *e->d_name <= '9' && parent_of(e->d_name) == getpid())
-            kill((pid_t)atoi(e->d_name), SIGKILL);
+        if (*e->d_name >= '1' && *e->d_name <= '9' && parent_of(e->d_name) == self)
+            kill_listed((pid_t)atoi(e->d_name));
     if (d)
         closedir(d);
     return d != NULL;
@@ -58,7 +76,7 @@ static bool kill_children(void)
     if (!f)
         return find_and_kill_children();
     while (fscanf(f, "%d", &pid) == 1)
-        kill(pid, SIGKILL);
+        kill_listed(pid);
     (void)fclose(f);
     return true;
 }

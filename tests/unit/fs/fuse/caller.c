@@ -3,11 +3,13 @@
 #include "fs/fuse/base/caller.h"
 
 #include <pthread.h>
+#include <sched.h>
 #include <semaphore.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <sys/wait.h>
 #include <unistd.h>
+#include "cluster/base/proc.h"
 #include "tests/lib/t.h"
 
 static pid_t zombie;
@@ -37,6 +39,60 @@ TEST(a_process_that_is_reaped_during_the_look_is_gone)
         _exit(0);
     assert_int_equal(caller_state(zombie), CALLER_GONE);
     assert_int_equal(zombie, 0);
+}
+
+enum { NO_NAMESPACE = 77 };
+
+static int exit_status_of(pid_t child)
+{
+    int status;
+
+    return waitpid(child, &status, 0) == child && WIFEXITED(status) ? WEXITSTATUS(status) : 1;
+}
+
+/* Asserts that it holds in process 1 of a new PID namespace that keeps our /proc. */
+static void assert_with_foreign_proc(bool (*holds)(void))
+{
+    assert_true(proc_is_ours());
+    const pid_t child = fork();
+    if (child == 0) {
+        if (unshare(CLONE_NEWPID) < 0)
+            _exit(NO_NAMESPACE);
+        const pid_t init = fork();
+        _exit(init == 0 ? !holds() : exit_status_of(init));
+    }
+    const int status = exit_status_of(child);
+    if (status == NO_NAMESPACE)
+        skip();
+    assert_int_equal(status, 0);
+}
+
+static bool is_hidden_from_itself(void)
+{
+    return caller_state(getpid()) == CALLER_HIDDEN && !caller_acts_as(getpid(), getuid());
+}
+
+TEST(a_foreign_proc_shows_no_caller)
+{
+    assert_with_foreign_proc(is_hidden_from_itself);
+}
+
+static bool finds_its_child(void)
+{
+    g_autofree char *listed = NULL;
+    const pid_t child = fork();
+
+    if (child == 0)
+        _exit(0);
+    g_autofree char *path = g_strdup_printf("/proc/%d/status", (int)proc_number(child));
+    g_autofree char *parent = g_strdup_printf("\nPPid:\t%d\n", (int)proc_number(getpid()));
+    return g_file_get_contents(path, &listed, NULL, NULL) && strstr(listed, parent) &&
+           exit_status_of(child) == 0 && proc_number(child) == 0;
+}
+
+TEST(a_process_is_found_under_its_number_in_a_foreign_proc)
+{
+    assert_with_foreign_proc(finds_its_child);
 }
 
 static void *find_group(void *ret)
