@@ -11,6 +11,7 @@
 #include <unistd.h>
 #include "fs/fuse/base/linux_version.h"
 #include "fs/fuse/base/lock_fence.h"
+#include "fs/fuse/base/request_timeout.h"
 #include "fs/fuse/base/setxattr.h"
 #include "fs/fuse/daemon.h"
 #include "fs/fuse/snapdir/snapdir.h"
@@ -259,6 +260,7 @@ int channel_greet(struct fuse_session *session, const struct fuse_buf *request, 
         killpriv_v2 = ours & FUSE_HANDLE_KILLPRIV_V2;
         m.init.flags |= (uint32_t)ours;
         m.init.flags2 |= (uint32_t)(ours >> 32);
+        request_timeout_extend(&m.init, offered);
     }
     return write(fuse_session_fd(session), &m, (size_t)n) < 0 ? -errno : 0;
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/uio.h>
 #include <unistd.h>
+#include "fs/fuse/base/request_timeout.h"
 #include "fs/fuse/base/setxattr.h"
 #include "fs/fuse/relay/kernel.h"
 
@@ -235,6 +236,7 @@ static int answer_init(int device, const struct fuse_in_header *h, bool checks,
                                    .max_write = KERNEL_WRITE_MAX,
                                    .max_pages = kernel_pages_max((size_t)getpagesize()),
                                    .time_gran = 1};
+    request_timeout_extend(&a.out, offered);
     if (write(device, &a, sizeof(a)) < 0)
         return errno;
     *ret_flags = taken;

@@ -9,7 +9,8 @@
 #include "fs/statx.h"
 #include "tests/lib/t.h"
 
-#define MMAP_FLAG (1U << 4) /* of flags2: FUSE_DIRECT_IO_ALLOW_MMAP */
+#define MMAP_FLAG    (1U << 4)  /* of flags2: FUSE_DIRECT_IO_ALLOW_MMAP */
+#define TIMEOUT_FLAG (1U << 10) /* FUSE_REQUEST_TIMEOUT, whose answer depends on the machine */
 
 /* --- libfuse, as far as channel.c knows it --- */
 
@@ -123,7 +124,7 @@ static struct fuse_init_out greet(uint32_t flags, uint32_t flags2)
 
 TEST(the_kernel_hears_of_what_libfuse_does_not_know)
 {
-    struct fuse_init_out out = greet(UINT32_MAX, UINT32_MAX);
+    struct fuse_init_out out = greet(UINT32_MAX, ~TIMEOUT_FLAG);
     assert_int_equal(out.flags, FUSE_INIT_EXT | FUSE_ASYNC_READ | FUSE_HANDLE_KILLPRIV_V2 |
                                     FUSE_PARALLEL_DIROPS | FUSE_SETXATTR_EXT);
     assert_int_equal(out.flags2, MMAP_FLAG);
