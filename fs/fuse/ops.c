@@ -393,6 +393,14 @@ static void op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const cha
     request_entry(&r, err, &a);
 }
 
+static uint32_t caller_uid(void *request)
+{
+    struct request *r = request;
+
+    request_identify(r);
+    return r->who.uid;
+}
+
 static void op_statfs(fuse_req_t req, fuse_ino_t ino)
 {
     struct statvfs st = {0};
@@ -400,7 +408,7 @@ static void op_statfs(fuse_req_t req, fuse_ino_t ino)
     int err;
 
     request_begin(&r, req);
-    err = quota_statfs(r.d->volume, synth_is(ino) ? FS_ROOT : ino, &st);
+    err = quota_statfs(r.d->volume, synth_is(ino) ? FS_ROOT : ino, caller_uid, &r, &st);
     if (err < 0) {
         request_error(&r, err);
         return;

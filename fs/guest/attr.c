@@ -182,11 +182,17 @@ int op_access(struct op *r)
     return r->rights->read_only && (mask & W_OK) ? -EROFS : op_may(r, r->ino, mask);
 }
 
+static uint32_t caller_uid(void *op)
+{
+    return ((const struct op *)op)->who.uid;
+}
+
 int op_statfs(struct op *r)
 {
     struct statvfs s;
     bool found = inode_find(r, r->head.nodeid, &r->ino) == 0;
-    int rc = found ? quota_statfs(r->volume, r->ino, &s) : volume_statfs(r->volume, &s);
+    int rc =
+        found ? quota_statfs(r->volume, r->ino, caller_uid, r, &s) : volume_statfs(r->volume, &s);
 
     if (rc)
         return rc;

@@ -406,3 +406,13 @@ int account_read(struct volume *v, usage_id id, struct quota_record *ret_record,
     pthread_mutex_unlock(&v->quota->lock);
     return rc;
 }
+
+bool account_is_complete(struct volume *v, usage_id id)
+{
+    static const struct group_set none;
+    pthread_mutex_lock(&v->quota->lock);
+    const struct account *a = find(v, id);
+    const bool is_complete = a && memcmp(&a->silent, &none, sizeof(none)) == 0;
+    pthread_mutex_unlock(&v->quota->lock);
+    return is_complete;
+}

@@ -72,8 +72,12 @@ void txn_end_quota(struct txn *t, const struct inode *dir);
 NODISCARD int quota_recount(struct volume *v, struct errmsg *msg);
 
 /* --- report.c --- */
-/* volume_statfs as seen from an inode: if it counts for a quota, the figures are those of the quota. */
-NODISCARD int quota_statfs(struct volume *v, fs_ino ino, struct statvfs *ret);
+/* Who asks. It is called only under a limit for each user, because finding out may be slow. */
+typedef uint32_t quota_caller_fn(void *ctx);
+/* volume_statfs as seen from an inode: if it counts for a quota, the figures are those of the quota. Its owner, unless
+ * that is root, sees the owner's own limits and usage instead, if the quota has limits for each user. */
+NODISCARD int quota_statfs(struct volume *v, fs_ino ino, quota_caller_fn *caller, void *ctx,
+                           struct statvfs *ret);
 
 struct quota_user {
     uint32_t uid;

@@ -36,6 +36,8 @@ void account_invalidate(struct volume *v, uint32_t quota); /* its limits or its 
 /* The record, and the usage including this mount's buffers. ret_record->which 0: there is no such quota. */
 NODISCARD int account_read(struct volume *v, usage_id id, struct quota_record *ret_record,
                            struct quota_usage *ret_used);
+bool account_is_complete(struct volume *v,
+                         usage_id id); /* all groups have answered its last read */
 
 /* --- each_shard.c --- */
 /* One read in every shard. */

@@ -10,37 +10,75 @@
 
 /* --- df --------------------------------------------------------------------------------------- */
 
-static uint32_t quota_of(struct volume *v, fs_ino ino)
+/* All zero if it is not known in time. */
+static struct inode inode_for_df(struct volume *v, fs_ino ino)
 {
     struct inode n = {0};
     struct patience before = patience_begin(STATFS_MS);
     if (inode_get(v, ino, NULL, &n))
         (void)cache_inode(v->cache, clock_boot_ns(), ino, NULL, &n);
     patience_end(before);
-    return n.quota;
+    return n;
 }
 
-/* Without a limit the size is what is used plus what the disks have left. */
-int quota_statfs(struct volume *v, fs_ino ino, struct statvfs *ret)
+static int account_for_df(struct volume *v, usage_id id, struct quota_record *ret_record,
+                          struct quota_usage *ret_used)
+{
+    struct patience before = patience_begin(QUOTA_PATIENCE_MS);
+    const int rc = account_read(v, id, ret_record, ret_used);
+    patience_end(before);
+    return rc;
+}
+
+/* These two narrow the figures to a part of what they show, which never has more available than the whole. Without a
+ * limit the size is what is used plus what the whole has left. */
+static void narrow_bytes(struct statvfs *s, uint64_t limit, uint64_t used)
+{
+    const uint64_t blocks = used / s->f_frsize;
+    s->f_blocks = limit ? MAX(limit / s->f_frsize, blocks) : blocks + s->f_bavail;
+    s->f_bfree = s->f_blocks - blocks;
+    s->f_bavail = MIN(s->f_bavail, s->f_bfree);
+}
+
+static void narrow_files(struct statvfs *s, uint64_t limit, uint64_t used)
+{
+    s->f_files = MAX(limit ? limit : s->f_files, used);
+    s->f_ffree = s->f_favail = MIN(s->f_favail, s->f_files - used);
+}
+
+static int narrow_to_owner(struct volume *v, const struct inode *n, struct statvfs *s)
+{
+    struct quota_record r;
+    struct quota_usage used;
+    const int rc = account_for_df(v, usage_of_user(n->quota, n->uid), &r, &used);
+    if (rc == 0 && r.limit[LIMIT_USER_BYTES])
+        narrow_bytes(s, r.limit[LIMIT_USER_BYTES], used.bytes);
+    if (rc == 0 && r.limit[LIMIT_USER_FILES])
+        narrow_files(s, r.limit[LIMIT_USER_FILES], used.files);
+    return rc;
+}
+
+int quota_statfs(struct volume *v, fs_ino ino, quota_caller_fn *caller, void *ctx,
+                 struct statvfs *ret)
 {
     struct quota_record r = {0};
     struct quota_usage used;
     int rc = volume_statfs(v, ret);
-    uint32_t quota = rc ? 0 : quota_of(v, ino);
-    if (quota == 0)
+    if (rc)
         return rc;
-    struct patience before = patience_begin(QUOTA_PATIENCE_MS);
-    rc = account_read(v, quota, &r, &used);
-    patience_end(before);
+    const struct inode n = inode_for_df(v, ino);
+    if (n.quota == 0)
+        return 0;
+    rc = account_for_df(v, n.quota, &r, &used);
     if (rc || r.which == 0)
         return rc == -EINTR ? rc : 0;
-    uint64_t blocks = used.bytes / ret->f_frsize, limit = r.limit[LIMIT_BYTES] / ret->f_frsize;
-    ret->f_blocks = r.limit[LIMIT_BYTES] ? MAX(limit, blocks) : blocks + ret->f_bavail;
-    ret->f_bfree = ret->f_blocks - blocks;
-    ret->f_bavail = MIN(ret->f_bavail, ret->f_bfree);
-    ret->f_files = MAX(r.limit[LIMIT_FILES] ? r.limit[LIMIT_FILES] : ret->f_files, used.files);
-    ret->f_ffree = ret->f_favail = ret->f_files - used.files;
-    return 0;
+    narrow_bytes(ret, r.limit[LIMIT_BYTES], used.bytes);
+    narrow_files(ret, r.limit[LIMIT_FILES], used.files);
+    /* Root owns the mount points that monitoring looks at. A silent group is not waited for twice. */
+    const bool limits_users = r.limit[LIMIT_USER_BYTES] || r.limit[LIMIT_USER_FILES];
+    if (limits_users && n.uid != 0 && account_is_complete(v, n.quota) && caller(ctx) == n.uid)
+        rc = narrow_to_owner(v, &n, ret);
+    return rc == -EINTR ? rc : 0;
 }
 
 /* --- usage ------------------------------------------------------------------------------------ */

@@ -428,15 +428,15 @@ TEST(df_shows_the_quota_but_no_more_space_than_the_disks_have)
     fs_ino dir = limited_dir(p.a.v, FS_ROOT, "d", BYTES, "1M");
     T_OK(set_limit(p.a.v, dir, FILES, "10"));
     fs_ino file = save_in(p.a.v, dir, "f", "1");
-    T_OK(quota_statfs(p.a.v, file, &s));
+    T_OK(quota_statfs(p.a.v, file, NULL, NULL, &s));
     assert_int_equal(s.f_blocks * s.f_frsize, MIB(1));
     assert_int_equal(s.f_bavail * s.f_frsize, MIB(1) - KIB(4));
     assert_int_equal(s.f_ffree, 8);
     T_OK(set_limit(p.a.v, dir, BYTES, "1T"));
-    T_OK(quota_statfs(p.b.v, dir, &s));
+    T_OK(quota_statfs(p.b.v, dir, NULL, NULL, &s));
     assert_int_equal((s.f_blocks - s.f_bfree) * s.f_frsize, KIB(4));
     assert_int_equal(s.f_bavail * s.f_frsize, MIB(10));
-    T_OK(quota_statfs(p.b.v, FS_ROOT, &s));
+    T_OK(quota_statfs(p.b.v, FS_ROOT, NULL, NULL, &s));
     assert_int_equal(s.f_blocks * s.f_frsize, MIB(100));
     pair_end(&p);
 }

@@ -33,6 +33,51 @@ static void give(struct volume *v, fs_ino ino, uint32_t uid)
     T_OK(volume_setattr(v, ino, &root, VOLUME_UID, &a, &a));
 }
 
+static uint32_t uid_of(void *who)
+{
+    return ((const struct volume_caller *)who)->uid;
+}
+
+static struct statvfs df(struct volume *v, fs_ino ino, struct volume_caller who)
+{
+    struct statvfs s;
+    T_OK(quota_statfs(v, ino, uid_of, &who, &s));
+    return s;
+}
+
+TEST(df_shows_the_owner_what_is_left_of_both_limits)
+{
+    struct pair p = pair_begin();
+    fake_disk(p.k, MIB(100), MIB(10), MIB(10));
+    fs_ino top = limited_dir(p.a.v, FS_ROOT, "d", USER_BYTES, "32K");
+    fs_ino home = make_dir(p.a.v, top, "ann");
+    give(p.a.v, home, ann.uid);
+    T_OK(set_limit(p.a.v, top, BYTES, "48K"));
+    T_OK(set_limit(p.a.v, top, USER_FILES, "5"));
+    T_OK(try_save(p.a.v, home, "a", &ann, KIB(8)));
+    T_OK(try_save(p.a.v, top, "b", &bob, KIB(28)));
+    const struct statvfs s = df(p.b.v, home, ann);
+    assert_int_equal(s.f_blocks * s.f_frsize, KIB(32));
+    assert_int_equal(s.f_bfree * s.f_frsize, KIB(24));
+    assert_int_equal(s.f_bavail * s.f_frsize, KIB(12));
+    assert_int_equal(s.f_files, 5);
+    assert_int_equal(s.f_ffree, 3);
+    pair_end(&p);
+}
+
+TEST(df_does_not_ask_for_the_caller_once_the_limit_for_each_user_is_gone)
+{
+    struct pair p = pair_begin();
+    struct statvfs s;
+    fs_ino top = limited_dir(p.a.v, FS_ROOT, "d", USER_BYTES, "32K");
+    give(p.a.v, top, ann.uid);
+    T_OK(set_limit(p.a.v, top, BYTES, "48K"));
+    T_OK(volume_removexattr(p.a.v, top, USER_BYTES, &root));
+    T_OK(quota_statfs(p.a.v, top, NULL, NULL, &s));
+    assert_int_equal(s.f_blocks * s.f_frsize, KIB(48));
+    pair_end(&p);
+}
+
 TEST(a_user_at_the_limit_is_refused_in_the_whole_tree_and_others_are_not)
 {
     struct pair p = pair_begin();
