@@ -23,6 +23,7 @@
 #include "cluster/ctl/node_cmd.h"
 #include "cluster/ctl/removal.h"
 #include "cluster/survey/records.h"
+#include "cluster/survey/zone_list.h"
 #include "cluster/setup/cluster_add.h"
 #include "cluster/setup/cluster_cert.h"
 
@@ -203,6 +204,43 @@ char *node_recorded_zone(const struct homes *h, uint32_t node)
                                              : NULL;
 }
 
+/* zone: for a node that has not recorded one, or NULL. */
+static void place_node(struct zones *z, const struct homes *now, uint32_t node, const char *address,
+                       const char *zone)
+{
+    g_autofree char *recorded = node_recorded_zone(now, node);
+    if (ids_have(z->located, z->n_located, node))
+        return;
+    if (recorded || zone)
+        zones_add(z, node, bytes_str(recorded ? recorded : zone));
+    zones_locate(z, node, address);
+}
+
+void node_warn_of_machines(const struct node_cmd *c, const struct homes *now,
+                           const struct cluster_init_node *placed, unsigned n)
+{
+    const struct msg_members_reply *r = &now->members.reply;
+    g_autoptr(GString) text = g_string_new(NULL);
+    struct zones before, after = {0};
+    for (const struct member *m = r->members; m < r->members + r->n_members; m++) {
+        const char *address = members_address(&now->members, m->node);
+        for (unsigned i = 0; i < n; i++)
+            address = placed[i].id == m->node ? placed[i].address : address;
+        if (m->roles != 0 && !ids_have(c->removed.ids, c->removed.n, m->node))
+            place_node(&after, now, m->node, address, NULL);
+    }
+    for (unsigned i = 0; i < n; i++)
+        place_node(&after, now, placed[i].id, placed[i].address, c->zone);
+    zones_join_hosts(&after);
+    homes_zones(now, &before);
+    if (zones_count_hosts(&after) == 1 && after.n_located > 1 && zones_count_hosts(&before) > 1)
+        g_string_append(text, "Warning: this leaves all nodes on one machine, and the cluster "
+                              "stops if it fails.\n");
+    zone_list_warnings(&after, text);
+    (void)fputs(text->str, stdout);
+    (void)fflush(stdout);
+}
+
 /* --- the verbs -------------------------------------------------------------------------------- */
 
 static int node_list(struct node_cmd *c)
@@ -275,10 +313,15 @@ static int vacate_together(struct node_cmd *c)
 
 static int node_remove_all(struct node_cmd *c)
 {
+    struct homes now CLEANUP(homes_finish) = {0};
+    struct errmsg msg = {""};
     c->vacate = c->force ? VACATE_FORCE : VACATE_MOVE;
     struct lockout *CLEANUP(lockout_destroy) keys = lockout_create(c);
     if (!keys)
         return CTL_FAILED;
+    if (node_look(c, &now, &msg) < 0)
+        return ctl_error("node remove n%u: %s", c->removed.ids[0], msg.text);
+    node_warn_of_machines(c, &now, NULL, 0);
     int status = c->removed.n > 1 ? vacate_together(c) : CTL_OK;
     for (unsigned i = 0; i < c->removed.n && status == CTL_OK; i++) {
         c->deadline_ns = clock_mono_ns() + c->ctl->timeout_s * UINT64_C(1000000000);
@@ -287,7 +330,6 @@ static int node_remove_all(struct node_cmd *c)
     if (status == CTL_OK) {
         status = lockout_run(keys);
         advise_refresh();
-        homes_warn_of_machines(c->client);
     }
     return status;
 }
@@ -404,7 +446,6 @@ static int node_replace(struct node_cmd *c, const struct cluster_init_node *old,
     if (status == CTL_OK) {
         status = lockout_run(keys);
         advise_refresh();
-        homes_warn_of_machines(c->client);
     }
     homes_finish(&now);
     return status;
@@ -457,7 +498,12 @@ static int node_resume(struct node_cmd *c, const struct cluster_init_node *node)
 static int node_address(struct node_cmd *c, const struct cluster_init_node *node)
 {
     g_autofree char *conf = g_strdup_printf("%s/n%u.conf", c->dir, node->id);
+    struct homes now CLEANUP(homes_finish) = {0};
     struct errmsg msg = {""};
+    if (node_look(c, &now, &msg) < 0)
+        return ctl_error("node address n%u: %s", node->id, msg.text);
+    if (member_roles(&now.members.reply, node->id) != 0)
+        node_warn_of_machines(c, &now, node, 1);
     int status = node_change(c, MEMBER_ADDRESS, node, "address");
     if (status == CTL_OK)
         status = node_tell_clients(c, node->id, node->address);
@@ -472,7 +518,6 @@ static int node_address(struct node_cmd *c, const struct cluster_init_node *node
         printf("\nand with %s, which has the new address.\n", conf);
     else
         printf(";\n`listen` in its n%u.conf must match the new address.\n", node->id);
-    homes_warn_of_machines(c->client);
     return CTL_OK;
 }
 

@@ -115,6 +115,8 @@ static int add_learners(struct node_cmd *c, const struct homes *now)
         c->zone = c->zone ? c->zone : node_recorded_zone(now, all->nodes[0].id);
     else if (newcomer_zone(now, &all->nodes[0], c->leaving, &c->zone, &msg) < 0 && !c->force)
         return ctl_error("node add n%u: %s", all->nodes[0].id, msg.text);
+    warn_of_alias(c, now);
+    node_warn_of_machines(c, now, all->nodes, all->n);
     if (all->nodes[0].disk)
         o.machine_nodes = newcomer_machine_nodes(now, all, c->leaving);
     for (unsigned i = 0; i < all->n && status == CTL_OK; i++) {
@@ -124,10 +126,6 @@ static int add_learners(struct node_cmd *c, const struct homes *now)
         if (status == CTL_OK)
             status = add_files(c, &one, &now->members);
     }
-    if (status == CTL_OK)
-        warn_of_alias(c, now);
-    if (status == CTL_OK && c->leaving == 0) /* `node replace` warns once the old node is gone */
-        homes_warn_of_machines(c->client);
     return status;
 }
 

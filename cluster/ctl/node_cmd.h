@@ -33,6 +33,10 @@ int node_look(struct node_cmd *c, struct homes *now, struct errmsg *msg);
 void node_record_zone(struct node_cmd *c, uint32_t node, const char *zone);
 /* NULL: it has none; else g_free it. */
 char *node_recorded_zone(const struct homes *h, uint32_t node);
+/* Before a change: prints why a machine may get two copies of the same data, once c->removed are gone and the n nodes
+ * of `placed`, new ones or members, are at their addresses. */
+void node_warn_of_machines(const struct node_cmd *c, const struct homes *now,
+                           const struct cluster_init_node *placed, unsigned n);
 
 /* These three print their errors, and return an exit status. */
 

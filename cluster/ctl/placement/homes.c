@@ -51,19 +51,6 @@ void homes_warn_of_crowding(const struct zones *z, const struct node_set *before
         (void)ctl_error("warning: %s", text);
 }
 
-void homes_warn_of_machines(struct client *c)
-{
-    struct homes now CLEANUP(homes_finish) = {0};
-    g_autoptr(GString) text = g_string_new(NULL);
-    struct zones zones;
-    struct errmsg msg;
-    if (homes_look(c, &now, &msg) < 0)
-        return;
-    homes_zones(&now, &zones);
-    zone_list_warnings(&zones, text);
-    (void)fputs(text->str, stdout);
-}
-
 void homes_balance(const struct homes *h, struct capacity *ret)
 {
     balance_begin(ret, &h->members.reply, &h->groups);

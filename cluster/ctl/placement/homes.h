@@ -29,8 +29,6 @@ void homes_zones(const struct homes *h, struct zones *ret);
 /* Warns on standard error if a group's new home has a balance_crowding_text. */
 void homes_warn_of_crowding(const struct zones *z, const struct node_set *before,
                             const struct capacity_group *after);
-/* Prints the zone_list_warnings of the cluster, if it answers. */
-void homes_warn_of_machines(struct client *c);
 /* The nodes, their zones and the groups, to plan with. */
 void homes_balance(const struct homes *h, struct capacity *ret);
 /* Adds the sizes of the replicas and the nodes' free space to a plan. */

@@ -2,6 +2,7 @@
 #include "cluster/survey/health/health_zones.h"
 
 #include "cluster/base/placement/placement.h"
+#include "cluster/base/text/key_text.h"
 #include "cluster/survey/health/finding.h"
 #include "cluster/survey/health/unready.h"
 #include "cluster/survey/zone_list.h"
@@ -100,15 +101,78 @@ static void judge_replicas(const struct health_view *v, const struct zones *zone
                  groups, hit.n == 1 ? "s" : "", zone);
 }
 
-/* This is only a notice, because an address does not prove that nodes are on one machine. */
-static void note_split_hosts(const struct zones *zones, GArray *rest)
+/* Those of the voters that are on this node's machine. Different zones declare different machines. */
+static struct node_set voters_beside(const struct zones *z, const struct node_set *voters,
+                                     uint32_t node)
 {
-    if (zones_count_hosts(zones) < PLACEMENT_REPLICAS)
+    struct node_set beside = {0};
+    for (const uint32_t *v = voters->ids; v < voters->ids + voters->n; v++) {
+        const char *own = zones_name(z, node), *other = zones_name(z, *v);
+        if (zones_same_host(z, node, *v) && (!own || !other || g_str_equal(own, other)))
+            beside.ids[beside.n++] = *v;
+    }
+    return beside;
+}
+
+/* The voters on host i that the group cannot do without; empty if there are none. */
+static struct node_set crowd_of(const struct health_view *v, const struct zones *z, unsigned i,
+                                uint32_t gid)
+{
+    const struct node_set voters = voters_of(v, gid, MEMBER_VOTER);
+    for (unsigned k = 0; voters.n >= PLACEMENT_REPLICAS && k < voters.n; k++) {
+        const struct node_set beside = voters_beside(z, &voters, voters.ids[k]);
+        if (zones_same_host(z, z->located[i], voters.ids[k]) && 2 * beside.n >= voters.n)
+            return beside;
+    }
+    return (struct node_set){0};
+}
+
+static bool is_first_of_host(const struct zones *z, unsigned i)
+{
+    for (unsigned k = 0; k < i; k++)
+        if (zones_same_host(z, z->located[k], z->located[i]))
+            return false;
+    return true;
+}
+
+/* judges_zones: groups that depend on one zone get a finding of their own. */
+static void note_crowded_host(const struct health_view *v, const struct zones *z, unsigned i,
+                              bool judges_zones, GArray *rest)
+{
+    struct gid_list hit = {0};
+    struct node_set example = {0};
+    for (guint g = 0; g < v->groups->all->len; g++) {
+        const uint32_t gid = g_array_index(v->groups->all, struct group_view, g).gid;
+        const struct node_set crowd = crowd_of(v, z, i, gid);
+        if (crowd.n == 0 || (gid != 0 && !status_group_in_use(v->groups, gid)) ||
+            (judges_zones && decisive_zone(v, z, gid)))
+            continue;
+        gid_list_add(&hit, gid);
+        example = example.n ? example : crowd;
+    }
+    if (hit.n == 0)
         return;
-    for (unsigned i = 0; i < zones->n_located; i++) {
-        g_autofree char *text = zone_list_split_host(zones, i, false);
+    g_autofree char *groups = gid_list_text(&hit);
+    g_autofree char *nodes = nodes_text(example.ids, example.n, ", ");
+    findings_add(rest, HEALTH_WELL, "crowded-host", 0,
+                 "%s stop%s if the machine %s fails, which has too many of the copies (%s); move "
+                 "one to a further machine: raftfsctl node replace n%u nID=HOST:PORT",
+                 groups, hit.n == 1 ? "s" : "", z->hosts[i], nodes, example.ids[example.n - 1]);
+}
+
+/* These are only notices, because an address does not prove that nodes are on one machine. A cluster on one host is a
+ * trial. With enough hosts, a zone is all that it takes to keep the copies apart. */
+static void note_hosts(const struct health_view *v, const struct zones *zones, bool judges_zones,
+                       GArray *rest)
+{
+    const unsigned hosts = zones_count_hosts(zones);
+    for (unsigned i = 0; hosts > 1 && i < zones->n_located; i++) {
+        g_autofree char *text =
+            hosts >= PLACEMENT_REPLICAS ? zone_list_split_host(zones, i, false) : NULL;
         if (text)
             findings_add(rest, HEALTH_WELL, "shared-host", 0, "%s", text);
+        else if (is_first_of_host(zones, i))
+            note_crowded_host(v, zones, i, judges_zones, rest);
     }
 }
 
@@ -122,7 +186,7 @@ void health_zones(const struct health_view *v, GArray *first, GArray *rest)
                          "n%u is about to record its zone", v->nodes[i].node);
     const bool enough = list_zones(v, &zones);
     if (v->members->leader != 0) /* or the zones are unknown */
-        note_split_hosts(&zones, rest);
+        note_hosts(v, &zones, enough, rest);
     if (!enough)
         return;
     judge_votes(v, &zones, first, rest);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* health_zones.h - with three zones or more, the groups that would stop if one zone failed. Pure. */
+/* health_zones.h - the groups that would stop if one zone failed, given three or more; or one machine. Pure. */
 #pragma once
 
 #include "cluster/survey/health/health.h"
