@@ -216,6 +216,8 @@ int submit_check_text(struct submit *s)
             "%s: not a valid job name (ASCII letters, digits, ._+@- and at most %d of them)",
             s->file, JOB_NAME_MAX);
     int rc = spec_parse(s->file, s->text, s->n, &spec, &s->msg);
+    if (rc == 0)
+        rc = spec_check_encodings(s->file, s->text, s->n, &s->msg);
     if (rc < 0)
         return rc;
     s->old_rules = !level_has_new_rules(client_level(s->st.client));

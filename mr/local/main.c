@@ -98,6 +98,8 @@ static int run(const struct arguments *a, struct errmsg *msg)
         rc = errmsg_set(msg, -ERR_CONFIG, "raftfs-task is not in libexec/raftfs: install it");
     if (rc == 0)
         rc = spec_parse(base, text, n, &first, msg);
+    if (rc == 0)
+        rc = spec_check_encodings(base, text, n, msg);
     if (rc == 0) {
         root = a->mount ? realpath(a->mount, NULL) : local_find_mount(a->file, msg);
         if (!root)

@@ -130,7 +130,7 @@ struct spec {
     unsigned input_line;
     bool snapshot;    /* inputs and side inputs are read from a snapshot of its own */
     GPtrArray *files; /* of struct spec_file, names differ; those of `files` first */
-    unsigned files_line;
+    unsigned files_line, encoding_line;
     struct spec_command map, reduce;
     enum each each; /* with EACH_FILE, `split` and `pack` are 0 */
     bool names_item; /* the text of the map refers to its arguments, or to MR_INPUT */
@@ -210,6 +210,9 @@ char *spec_rewrite_key(GString *text, const char *name, const char *value);
 /* Checks all stages, and gives the first. file: the name errors begin with. -ERR_CONFIG with msg. */
 NODISCARD int spec_parse(const char *file, const char *text, size_t n, struct spec **ret,
                          struct errmsg *msg);
+/* For a new job, after spec_parse: refuses an encoding that this machine does not know. -ERR_CONFIG with msg. */
+NODISCARD int spec_check_encodings(const char *file, const char *text, size_t n,
+                                   struct errmsg *msg);
 /* One stage of a text that was checked. This parses those before it, too. */
 NODISCARD int spec_parse_stage(const char *file, const char *text, size_t n, unsigned stage,
                                struct spec **ret, struct errmsg *msg);

@@ -93,6 +93,7 @@ int spec_check_stage(struct parser *p, unsigned lines)
     struct spec *s = p->spec;
     s->input_line = line_of(p, "input");
     s->files_line = line_of(p, "files");
+    s->encoding_line = line_of(p, "encoding");
     s->output_line = line_of(p, "output");
     s->after_line = line_of(p, "after");
     p->line = p->end ? p->end : lines;

@@ -3,6 +3,7 @@
 #include "mr/spec/spec_keys.h"
 
 #include <string.h>
+#include "mr/base/converter.h"
 #include "mr/base/last_column.h"
 
 #define COMMENT_MAX    32 /* bytes of the mark */
@@ -25,24 +26,61 @@ char *spec_set_where(struct spec *s, const char *value)
     return where_parse(value, &s->table.where);
 }
 
+static char *unfit_encoding(const char *name)
+{
+    return g_strdup_printf("\"%s\" is not utf-8, bytes or an extension of ASCII that iconv knows, "
+                           "such as windows-1252 (UTF-16 is recognized without this key)",
+                           name);
+}
+
 /* Files are split at newlines and quotes before they are converted, so these must be ASCII.
  * The escape sequence finds encodings with shift states. */
-char *spec_set_encoding(struct spec *s, const char *value)
+static bool extends_ascii(const char *encoding)
 {
     static const char ascii[] = "\t\n\r\",;|+-~azAZ09\x1b(B";
+    gsize n = 0;
+    g_autofree char *same = g_convert(ascii, -1, "UTF-8", encoding, NULL, &n, NULL);
+    return same && n == strlen(ascii) && strcmp(same, ascii) == 0;
+}
+
+/* Every node parses the spec, also one that lacks the module. Only spec_check_encodings refuses an unknown name. */
+char *spec_set_encoding(struct spec *s, const char *value)
+{
     if (g_ascii_strcasecmp(value, "utf-8") == 0 || g_ascii_strcasecmp(value, "utf8") == 0)
         return NULL;
     s->table.encoding = g_strdup(value);
     if (strcmp(value, "bytes") == 0)
         return NULL;
-    gsize n = 0;
-    g_autofree char *same =
-        *value && !strchr(value, '/') ? g_convert(ascii, -1, "UTF-8", value, NULL, &n, NULL) : NULL;
-    if (same && n == strlen(ascii) && strcmp(same, ascii) == 0)
+    const bool is_name = *value && !strchr(value, '/');
+    return is_name && (extends_ascii(value) || !converter_exists(value)) ? NULL
+                                                                         : unfit_encoding(value);
+}
+
+/* A name that is unknown is taken for a mistake, unless this machine lacks a common one of the optional modules, too. */
+static char *check_encoding(const char *name)
+{
+    if (!name || strcmp(name, "bytes") == 0 || converter_exists(name))
         return NULL;
-    return g_strdup_printf("\"%s\" is not utf-8, bytes or an extension of ASCII that iconv knows, "
-                           "such as windows-1252 (UTF-16 is recognized without this key)",
-                           value);
+    if (converter_exists("windows-1250"))
+        return unfit_encoding(name);
+    return g_strdup_printf("%s, which checks the job, lacks the iconv module for %s "
+                           "(install " CONVERTER_PACKAGES " there)",
+                           g_get_host_name(), name);
+}
+
+int spec_check_encodings(const char *file, const char *text, size_t n, struct errmsg *msg)
+{
+    struct spec *s CLEANUP(spec_destroy) = NULL;
+    do {
+        struct spec *before CLEANUP(spec_destroy) = TAKE(s);
+        const int rc = spec_parse_next(file, text, n, before, &s, msg);
+        if (rc < 0)
+            return rc;
+        g_autofree char *why = check_encoding(s->table.encoding);
+        if (why)
+            return errmsg_set(msg, -ERR_CONFIG, "%s:%u: encoding: %s", file, s->encoding_line, why);
+    } while (!spec_is_last_stage(s));
+    return 0;
 }
 
 char *spec_set_decimal(struct spec *s, const char *value)

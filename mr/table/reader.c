@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <string.h>
 #include "cluster/base/poison.h"
+#include "mr/base/converter.h"
 #include "mr/base/escape.h"
 #include "mr/base/record.h"
 
@@ -229,10 +230,9 @@ static int start(struct table_reader *r, struct bytes head, struct errmsg *msg)
     r->form = text_form_of(r->options, head);
     const char *encoding = r->form.wide || r->form.mark_bytes ? r->form.wide : r->options->encoding;
     if (encoding && strcmp(encoding, "bytes") != 0) {
-        GIConv converter = g_iconv_open("UTF-8", encoding);
-        if ((intptr_t)converter == -1)
-            return table_fail(r, msg, -ERR_FORMAT, "this machine cannot convert from %s", encoding);
-        r->converter = converter;
+        const int rc = converter_open(encoding, &r->converter, msg);
+        if (rc < 0)
+            return rc;
     }
     r->offset = r->form.mark_bytes;
     return add_slice(r, head.n ? bytes_of(head.p + r->offset, head.n - r->offset) : head, msg);

@@ -171,10 +171,7 @@ static int find_encoding(struct map *m, uint64_t off)
     if (!form.wide)
         return 0;
     m->t->first = PLACE_UNKNOWN;
-    if (!wide_text_open(&m->wide, form.wide))
-        return errmsg_set(&m->t->msg, -ERR_FORMAT, "%s: this machine cannot convert from %s",
-                          m->input.path, form.wide);
-    return 0;
+    return wide_text_open(&m->wide, form.wide, &m->t->msg);
 }
 
 /* Puts the next text of a wide file into m->in, as input_next_into does with that of others. */

@@ -42,6 +42,8 @@ static int probe_order(struct probe *p, const char *path, char ***ret)
     table_begin(p->reader, path, NULL);
     table_begin_side(p->reader, spec_header_side(p->t->spec, path));
     int rc = p->input.container ? 0 : table_resume(p->reader, head, 0, &p->t->msg);
+    if (rc == -ERR_IO) /* of this machine */
+        return rc;
     if (p->input.container || (rc < 0 && head.n == TABLE_HEAD_BYTES && !incremental)) {
         *ret = g_strdupv((char *[]){(char *)"", NULL});
         return 0;
@@ -75,7 +77,7 @@ static int probe_file(void *probe, const char *path, uint64_t size UNUSED)
     table_begin_side(p->reader, side);
     table_allow_missing_where(p->reader);
     rc = table_resume(p->reader, enc_view(&p->head), 0, &p->t->msg);
-    p->t->fatal = rc < 0;
+    p->t->fatal = rc < 0 && rc != -ERR_IO;
     *names = g_strdupv((char **)(uintptr_t)table_headings(p->reader));
     p->has[side] = find_conditions(&s->table.where, table_names(p->reader));
     return rc;

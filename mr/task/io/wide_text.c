@@ -3,15 +3,17 @@
 
 #include <errno.h>
 #include <string.h>
+#include "mr/base/converter.h"
 
-bool wide_text_open(struct wide_text *w, const char *encoding)
+int wide_text_open(struct wide_text *w, const char *encoding, struct errmsg *msg)
 {
-    GIConv converter = g_iconv_open("UTF-8", encoding);
-    if ((intptr_t)converter == -1)
-        return false;
+    GIConv converter = NULL;
+    const int rc = converter_open(encoding, &converter, msg);
+    if (rc < 0)
+        return rc;
     *w = (struct wide_text){converter, g_str_has_prefix(encoding, "UTF-16") ? 2 : 4,
                             g_byte_array_new()};
-    return true;
+    return 0;
 }
 
 void wide_text_close(struct wide_text *w)

@@ -5,6 +5,7 @@
 #include <glib.h>
 #include "cluster/base/bytes.h"
 #include "cluster/base/defs.h"
+#include "cluster/base/err.h"
 
 #define WIDE_UNIT_MAX 4 /* bytes of a character */
 
@@ -15,8 +16,8 @@ struct wide_text {
     GByteArray *pending; /* a part of a character */
 };
 
-/* encoding: as text_form.h names it. False: this machine cannot convert it. */
-NODISCARD bool wide_text_open(struct wide_text *w, const char *encoding);
+/* encoding: as text_form.h names it. Fails as converter_open does. */
+NODISCARD int wide_text_open(struct wide_text *w, const char *encoding, struct errmsg *msg);
 /* Drops a character that the text ends within, as a file may while it is written. */
 void wide_text_close(struct wide_text *w);
 
