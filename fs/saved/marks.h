@@ -27,7 +27,7 @@
 /* In this time a RELEASE arrives, and a database stops its other processes. */
 #define MARK_GRACE_NS    UINT64_C(1000000000)
 #define MARKED_FILES_MAX 65536
-#define MARK_REMEDY      "stop the programs that write to it, and run `sync FILE`"
+#define MARK_REMEDY      "stop the programs that write to it, and run `sync -d FILE`"
 /* The kernel releases a file some time after close(2), so the next request may arrive first. */
 #define RELEASE_WAIT_NS UINT64_C(100000000)
 

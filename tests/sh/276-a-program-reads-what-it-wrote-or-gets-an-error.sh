@@ -60,10 +60,10 @@ crash "$T/plain"
 same "$(cat plain/f)" old "the old file"
 
 say "health and the log name the file and the remedy, which works"
-grep -q -- "-inum $(stat -c %i plain/table)).*sync FILE" plain/.raftfs/health || fail "health: $(cat plain/.raftfs/health)"
-grep -q 'sync FILE' plain.log || fail "the log has no remedy"
+grep -q -- "-inum $(stat -c %i plain/table)).*sync -d FILE" plain/.raftfs/health || fail "health: $(cat plain/.raftfs/health)"
+grep -q 'sync -d FILE' plain.log || fail "the log has no remedy"
 ! cat plain/table >/dev/null 2>&1 || fail "the table is readable before the remedy"
-! sync plain/table 2>/dev/null || fail "sync reports nothing"
+! sync -d plain/table 2>/dev/null || fail "sync reports nothing"
 same "$(tr -cd o <plain/table | wc -c)" 8192 "the stored bytes"
 
 say "resume is the remedy for all files"

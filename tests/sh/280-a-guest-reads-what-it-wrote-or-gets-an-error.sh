@@ -53,7 +53,7 @@ expect_fail mv guest/f.new guest/f -- "Input/output error"
 expect_fail ln guest/f.new guest/link -- "Input/output error"
 same "$(cat guest/f)" old "the file that was to be replaced"
 for file in f.new log; do
-    grep -q "inum $(stat -c %i guest/$file).*what is left.*sync FILE" guest.log || fail "the log does not name $file"
+    grep -q "inum $(stat -c %i guest/$file).*what is left.*sync -d FILE" guest.log || fail "the log does not name $file"
 done
 
 say "the remedies"
