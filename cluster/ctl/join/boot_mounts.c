@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <sys/mount.h>
 #include <unistd.h>
+#include "cluster/base/proc.h"
 #include "cluster/base/text/shorten.h"
 #include "cluster/ctl/join/fstab.h"
 #include "cluster/ctl/join/mount_point.h"
@@ -55,7 +56,7 @@ static int save(const struct selection *s, struct errmsg *msg)
 
 static bool is_mounted(pid_t process, const char *point)
 {
-    g_autofree char *path = g_strdup_printf("/proc/%d/mounts", (int)process);
+    g_autofree char *path = g_strdup_printf("/proc/%d/mounts", (int)proc_number(process));
     g_autoptr(GPtrArray) mounts = NULL;
     return mount_table_read(path, &mounts, NULL) == 0 && mount_table_has_raftfs(mounts, point);
 }
@@ -66,7 +67,7 @@ static void find_unlisted_binds(pid_t process, const GPtrArray *fstab,
 {
     if (mount_table_cluster(fstab, line) != line || !is_mounted(process, line->target))
         return;
-    g_autofree char *file = g_strdup_printf("/proc/%d/mountinfo", (int)process);
+    g_autofree char *file = g_strdup_printf("/proc/%d/mountinfo", (int)proc_number(process));
     struct libmnt_table *table = mnt_new_table_from_file(file);
     struct libmnt_iter *iter = mnt_new_iter(MNT_ITER_FORWARD);
     struct libmnt_fs *origin = mnt_table_find_target(table, line->target, MNT_ITER_BACKWARD), *fs;

@@ -12,6 +12,7 @@
 #include <unistd.h>
 #include <linux/fs.h>
 #include "cluster/base/fd.h"
+#include "cluster/base/proc.h"
 #include "cluster/setup/cluster_files.h"
 
 #define CLOSED_AT_END __attribute__((cleanup(close_fd)))
@@ -76,7 +77,7 @@ int mount_point_unprotect(const char *path, struct errmsg *msg)
 
 int mount_point_add_flags(pid_t process, const char *path, uint64_t flags, struct errmsg *msg)
 {
-    g_autofree char *namespace = g_strdup_printf("/proc/%d/ns/mnt", (int)process);
+    g_autofree char *namespace = g_strdup_printf("/proc/%d/ns/mnt", (int)proc_number(process));
     struct mount_attr attr = {.attr_set = flags};
     int status;
     (void)signal(SIGCHLD, SIG_DFL);
