@@ -269,18 +269,19 @@ unsigned backup_dir_depth(const struct backup_dir *s, const struct backup_file *
     return n;
 }
 
-bool backup_dir_is_recent(const struct backup_dir *s, const struct backup_file *f, unsigned keep)
+bool backup_dir_is_recent(const struct backup_dir *s, const struct backup_file *f, unsigned keep,
+                          uint64_t until_ns)
 {
     unsigned n_newer = 0;
     for (guint i = s->files->len; i-- > 0 && s->files->pdata[i] != f;) {
         const struct backup_file *newer = s->files->pdata[i];
-        if (newer->head.cluster != f->head.cluster)
+        if (newer->head.cluster != f->head.cluster || newer->head.time_ns > until_ns)
             continue;
         if (newer->has_gaps && f->has_gaps)
             return false;
         n_newer += !newer->has_gaps;
     }
-    return n_newer < keep;
+    return n_newer < keep && f->head.time_ns <= until_ns;
 }
 
 bool backup_dir_is_base(const struct backup_dir *s, const struct backup_file *f)

@@ -63,8 +63,10 @@ struct backup_file *backup_dir_base(const struct backup_dir *s, const struct bac
 /* The number of files that a restore of f reads; 0: one of them is missing. */
 unsigned backup_dir_depth(const struct backup_dir *s, const struct backup_file *f);
 /* Does `prune` keep f for its own sake? It keeps the newest `keep` backups of each cluster. Those with gaps do
- * not count; of them only the newest stays, until that many without gaps have followed it. */
-bool backup_dir_is_recent(const struct backup_dir *s, const struct backup_file *f, unsigned keep);
+ * not count; of them only the newest stays, until that many without gaps have followed it.
+ * Backups after until_ns are ignored. */
+bool backup_dir_is_recent(const struct backup_dir *s, const struct backup_file *f, unsigned keep,
+                          uint64_t until_ns);
 /* True if f is the base of a complete backup, and so is read together with that one. */
 bool backup_dir_is_base(const struct backup_dir *s, const struct backup_file *f);
 NODISCARD int backup_dir_chain(const struct backup_dir *s, const struct backup_file *f,

@@ -3,7 +3,7 @@
 backup_stream_lib = static_library('backup_stream',
   'lookup.c', 'section_search.c', 'stream_seek.c',
   'base_copies.c', 'copy_finder.c', 'copy_queue.c', 'sorter.c',
-  'cipher.c', 'key.c', 'settings_file.c', 'verified.c',
+  'cipher.c', 'key.c', 'retention.c', 'settings_file.c', 'verified.c',
   'chain.c', 'directory.c', 'stream.c', 'stream_read.c', 'stream_write.c', 'verify.c',
   include_directories: root, implicit_include_directories: false, dependencies: [base_dep, zstd])
 backup_stream_dep = declare_dependency(link_with: backup_stream_lib, include_directories: root,

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
+#include "cluster/backup/retention.h"
 #include "cluster/backup/save.h"
 #include "cluster/backup/snapshot_source.h"
 #include "cluster/backup/verified.h"
@@ -126,25 +127,37 @@ static void print_made(const struct backup_args *g, const char *name, const char
 
 /* --- into a directory -------------------------------------------------------------------------- */
 
-/* The newest backup of this cluster that is not later than the snapshot (may be NULL), and has no gaps unless
- * `any`. */
-static struct backup_file *find_previous(const struct backup_dir *s, uint64_t cluster,
-                                         const struct snapshot_info *snapshot, bool any)
+/* The newest backup of this cluster that is not later than until_ns, and has no gaps unless `any`. */
+static struct backup_file *find_newest(const struct backup_dir *s, uint64_t cluster,
+                                       uint64_t until_ns, bool any)
 {
     for (guint i = s->files->len; i-- > 0;) {
         struct backup_file *f = s->files->pdata[i];
-        if (f->head.cluster == cluster && (any || !f->has_gaps) &&
-            (!snapshot || f->head.time_ns <= snapshot->time))
+        if (f->head.cluster == cluster && (any || !f->has_gaps) && f->head.time_ns <= until_ns)
             return f;
     }
     return NULL;
 }
 
-/* The previous one, f, unless that is the end of a long chain, or cannot be restored; `fault` then says
- * why. */
-static const struct backup_file *choose_base(const struct backup_dir *s,
-                                             const struct backup_args *g, struct backup_file *f,
-                                             struct errmsg *fault)
+/* One that a wrong clock has dated in the future would be the base of all others, which would grow for years. If all
+ * are there, it is our clock that is wrong. */
+static struct backup_file *find_previous(const struct backup_dir *s, uint64_t cluster,
+                                         const struct snapshot_info *snapshot)
+{
+    if (snapshot)
+        return find_newest(s, cluster, snapshot->time, false);
+    struct backup_file *newest = find_newest(s, cluster, UINT64_MAX, false);
+    struct backup_file *past = find_newest(s, cluster, retention_horizon(clock_wall_ns()), false);
+    if (past != newest)
+        (void)ctl_error("backup: warning: %s is dated in the future, so a restore takes it for the "
+                        "newest; check the clocks",
+                        newest->name);
+    return past ? past : newest;
+}
+
+/* f (may be NULL), unless that is the end of a long chain, or cannot be restored; `fault` then says why. */
+static const struct backup_file *check_base(const struct backup_dir *s, const struct backup_args *g,
+                                            struct backup_file *f, struct errmsg *fault)
 {
     const uint64_t now_s = clock_wall_ns() / 1000000000;
     struct errmsg msg = {""};
@@ -159,6 +172,27 @@ static const struct backup_file *choose_base(const struct backup_dir *s,
     else if (g->verify_every_s && verified_note(s, f, now_s, &msg) < 0)
         (void)ctl_error("backup: %s; the next backup will verify everything again", msg.text);
     return faulty ? NULL : f;
+}
+
+/* NULL: a full backup. */
+static const struct backup_file *choose_base(const struct backup_dir *s,
+                                             const struct backup_args *g, uint64_t cluster,
+                                             const struct snapshot_info *snapshot,
+                                             struct errmsg *fault)
+{
+    struct backup_file *previous = g->full ? NULL : find_previous(s, cluster, snapshot);
+    if (!previous || !g->tiered)
+        return check_base(s, g, previous, fault);
+    /* Verification may last into another day, and the backup is dated after it. */
+    for (const struct backup_file *checked = NULL;;) {
+        struct backup_file *f =
+            retention_tiered_base(s, previous, snapshot ? snapshot->time : clock_wall_ns());
+        if (f == checked)
+            return f;
+        checked = check_base(s, g, f, fault);
+        if (!checked)
+            return NULL;
+    }
 }
 
 /* Adds the paths of f (may be NULL) and of what it builds on, and then NULL. */
@@ -234,8 +268,9 @@ static void save_to_dir(struct client *c, const struct backup_args *g,
     if (err < 0)
         return;
     backup_record_begin(c);
-    struct backup_file *previous = find_previous(s, client_cluster(c), snapshot, true);
-    if (snapshot && previous && previous->head.time_ns == snapshot->time) {
+    const struct backup_file *previous =
+        snapshot ? find_newest(s, client_cluster(c), snapshot->time, true) : NULL;
+    if (previous && previous->head.time_ns == snapshot->time) {
         (void)errmsg_set(&out->why, -ERR_EXISTS,
                          "%s/%s is already a backup of snapshot \"%s\"; to repeat it, delete that "
                          "file or use another directory",
@@ -246,8 +281,7 @@ static void save_to_dir(struct client *c, const struct backup_args *g,
         return;
     for (guint i = 0; i < bad->len; i++)
         (void)ctl_error("backup: %s; nothing builds on it", (char *)bad->pdata[i]);
-    previous = find_previous(s, client_cluster(c), snapshot, false);
-    const struct backup_file *base = g->full ? NULL : choose_base(s, g, previous, &fault);
+    const struct backup_file *base = choose_base(s, g, client_cluster(c), snapshot, &fault);
     g_autoptr(GPtrArray) paths = g_ptr_array_new_with_free_func(g_free);
     g_autofree struct backup_head *head = g_new0(struct backup_head, 1);
     const struct save_options o = {.snapshot = snapshot,
@@ -418,8 +452,8 @@ int backup_take(struct ctl *ctl, const struct backup_args *g, const char *to)
     bool pipe = strcmp(to, "-") == 0;
     if (pipe && isatty(STDOUT_FILENO))
         return ctl_usage("backup -: standard output is a terminal: send it to a file or a pipe");
-    if (pipe && g->json)
-        return ctl_usage("backup -: --json needs a directory");
+    if (pipe && (g->json || g->tiered))
+        return ctl_usage("backup -: %s needs a directory", g->json ? "--json" : "--tiered");
     if (!pipe && g->since)
         return ctl_usage(
             "--since is only for backup -; a backup in a directory builds on the newest one there");

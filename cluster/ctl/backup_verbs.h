@@ -3,15 +3,16 @@
 #pragma once
 
 #include "cluster/backup/directory.h"
+#include "cluster/base/proto/snapshot.h"
 #include "cluster/ctl/ctl.h"
 
 /* The options; 0 or NULL if one is not given. */
 struct backup_args {
-    gboolean full, json, trust_base;
+    gboolean full, json, trust_base, tiered, dry_run;
     char *since, *snapshot, *key_file;
     const struct backup_key *key; /* of key_file; backup_take loads it itself */
     uint64_t bytes_s, verify_every_s, keep_within_s;
-    int keep;
+    int keep, keep_periods[PERIODS];
 };
 
 int backup_take(struct ctl *ctl, const struct backup_args *g, const char *to); /* or to "-" */

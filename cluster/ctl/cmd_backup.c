@@ -62,6 +62,25 @@ static const char *mistyped_verb(const char *word)
     return NULL;
 }
 
+/* These two give one of the options that no other verb takes, or NULL. */
+static const char *option_of_prune(const struct backup_args *g)
+{
+    return g->keep_within_s                ? "--keep-within"
+           : g->keep_periods[PERIOD_DAY]   ? "--keep-daily"
+           : g->keep_periods[PERIOD_WEEK]  ? "--keep-weekly"
+           : g->keep_periods[PERIOD_MONTH] ? "--keep-monthly"
+           : g->dry_run                    ? "--dry-run"
+                                           : NULL;
+}
+
+static const char *option_of_take(const struct backup_args *g)
+{
+    return g->snapshot         ? "--snapshot"
+           : g->verify_every_s ? "--verify-every"
+           : g->tiered         ? "--tiered"
+                               : NULL;
+}
+
 static int with_key(const struct backup_args *g, const char *verb,
                     int (*act)(const struct backup_args *g, const char *what), const char *what)
 {
@@ -91,13 +110,12 @@ static int run(struct ctl *ctl, const struct backup_args *g, int argc, char **ar
                          what);
     if (argc == 2 && strcmp(what, "newkey") == 0 && !g_file_test(what, G_FILE_TEST_IS_DIR))
         return ctl_usage("backup newkey: the file is missing: raftfsctl backup newkey FILE");
-    if (g->keep_within_s && strcmp(verb, "prune") != 0)
-        return ctl_usage("backup: --keep-within is only for backup prune");
+    if (option_of_prune(g) && strcmp(verb, "prune") != 0)
+        return ctl_usage("backup: %s is only for backup prune", option_of_prune(g));
     if (argc == 2 && (strcmp(what, "status") != 0 || g_file_test(what, G_FILE_TEST_IS_DIR)))
         return backup_take(ctl, g, what);
-    if (g->snapshot || g->verify_every_s)
-        return ctl_usage("backup %s: %s is only for taking a backup", argv[1],
-                         g->snapshot ? "--snapshot" : "--verify-every");
+    if (option_of_take(g))
+        return ctl_usage("backup %s: %s is only for taking a backup", argv[1], option_of_take(g));
     if (argc == 2)
         return show_status(ctl, g);
     if (strcmp(verb, "list") == 0)
@@ -127,6 +145,8 @@ int cmd_backup(struct ctl *ctl, const struct ctl_command *self, int argc, char *
     const GOptionEntry entries[] = {
         {"full", 0, 0, G_OPTION_ARG_NONE, &g.full,
          "Take a full backup, even if there is an earlier one", NULL},
+        {"tiered", 0, 0, G_OPTION_ARG_NONE, &g.tiered,
+         "Build on the first of a day, week or month, for thinning", NULL},
         {"key", 0, 0, G_OPTION_ARG_FILENAME, &g.key_file,
          "Encrypt or decrypt with the key in this file", "FILE"},
         {"snapshot", 0, 0, G_OPTION_ARG_FILENAME, &g.snapshot,
@@ -142,6 +162,14 @@ int cmd_backup(struct ctl *ctl, const struct ctl_command *self, int argc, char *
         {"keep", 0, 0, G_OPTION_ARG_INT, &g.keep, "prune: the number of backups to keep", "N"},
         {"keep-within", 0, 0, G_OPTION_ARG_FILENAME, &keep_within,
          "prune: also keep all that are younger, e.g. 30d", "TIME"},
+        {"keep-daily", 0, 0, G_OPTION_ARG_INT, &g.keep_periods[PERIOD_DAY],
+         "prune: also keep the first of each of N days", "N"},
+        {"keep-weekly", 0, 0, G_OPTION_ARG_INT, &g.keep_periods[PERIOD_WEEK],
+         "prune: also keep the first of each of N weeks", "N"},
+        {"keep-monthly", 0, 0, G_OPTION_ARG_INT, &g.keep_periods[PERIOD_MONTH],
+         "prune: also keep the first of each of N months", "N"},
+        {"dry-run", 0, 0, G_OPTION_ARG_NONE, &g.dry_run,
+         "prune: only show what would stay, and why", NULL},
         {"json", 'j', 0, G_OPTION_ARG_NONE, &g.json, "Print JSON", NULL},
         {NULL},
     };

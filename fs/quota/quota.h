@@ -89,8 +89,9 @@ struct quota_report {
     char *path;
     uint32_t uid;     /* of the directory */
     bool public_path; /* every user can find the path by listing directories */
-    bool keep_path;   /* set by the caller, in `before`: quota_list copies the path, and saves its requests */
-    GArray *users;    /* struct quota_user, sorted; empty unless it counts users */
+    bool
+        keep_path; /* set by the caller, in `before`: quota_list copies the path, and saves its requests */
+    GArray *users; /* struct quota_user, sorted; empty unless it counts users */
 };
 /* All quotas (struct quota_report), sorted by path; the caller unrefs the array. `before` is NULL, or an earlier
  * result whose paths stand in where reading them would recall a write delegation. *ret_partial: some groups did

@@ -61,6 +61,13 @@ sed -i /CONF/d cluster/backup-kv.env
 run_unit || fail "the unit"
 same "$(count) $(echo kv/*.settings | wc -w)" "1 1" "backups and their settings"
 
+say "the manual's options encrypt and thin"
+cp cluster/backup-kv.env plain.env && mv kv plain && mkdir kv && raftfsctl backup newkey - >backup.key || fail "prepare"
+recipe raftfsctl.8 backup-options | sed "s|/root|$T|" >>cluster/backup-kv.env
+run_unit && run_unit || fail "the unit"
+same "$(raftfsctl backup list kv | grep -c ', key ')" 2 "encrypted backups"
+rm -r kv && mv plain kv && mv plain.env cluster/backup-kv.env || fail "clean up"
+
 say "the crontab works with cron's PATH"
 recipe raftfsctl.8 backup-crontab | localize | sed 's/^[0-9* ]*//' >lines
 env -i PATH=/usr/bin:/bin sh -e lines || fail "the crontab"

@@ -1,28 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/snapshot/schedule.h"
 
-#define HOUR_S 3600
-#define DAY_S  86400
-/* 1970 began on a Thursday. */
-#define DAYS_SINCE_MONDAY 3
+#include "cluster/base/proto/period.h"
 
 static GDateTime *utc_of(uint64_t time_ns)
 {
     return g_date_time_new_from_unix_utc((gint64)(time_ns / 1000000000));
-}
-
-/* Which hour, day, week or month a time lies in. */
-static uint64_t period_of(enum snapshot_period period, uint64_t time_ns)
-{
-    uint64_t s = time_ns / 1000000000;
-    if (period == PERIOD_HOUR)
-        return s / HOUR_S;
-    if (period == PERIOD_DAY)
-        return s / DAY_S;
-    if (period == PERIOD_WEEK)
-        return (s / DAY_S + DAYS_SINCE_MONDAY) / 7;
-    g_autoptr(GDateTime) t = utc_of(time_ns);
-    return (uint64_t)g_date_time_get_year(t) * 12 + (uint64_t)g_date_time_get_month(t);
 }
 
 bool schedule_is_due(const struct snapshot_catalog *c, uint64_t now_ns)

@@ -85,7 +85,7 @@ static void keeps(unsigned keep, const char *expected)
     g_autofree char *kinds = g_ascii_strdown(expected, -1);
     struct backup_dir *CLEANUP(backup_dir_close) s = backups(kinds);
     for (guint i = 0; i < s->files->len; i++)
-        if (backup_dir_is_recent(s, s->files->pdata[i], keep))
+        if (backup_dir_is_recent(s, s->files->pdata[i], keep, UINT64_MAX))
             kinds[i] = g_ascii_toupper(kinds[i]);
     assert_string_equal(kinds, expected);
 }
