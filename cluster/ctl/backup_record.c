@@ -41,16 +41,18 @@ bool backup_record_has_begun(struct client *c)
            record_list_find(&list, BACKUP_BEGUN_RECORD) != NULL;
 }
 
-void backup_record_end(struct client *c, bool made, const char *text)
+void backup_record_end(struct client *c, enum backup_result result, const char *text)
 {
     const uint64_t deadline_ns = deadline();
     struct enc e CLEANUP(enc_finish) = {0};
     struct errmsg msg = {""};
     g_autofree char *reason = g_utf8_make_valid(text, (gssize)strnlen(text, REASON_BYTES));
     enc_u64(&e, clock_wall_ns() / SECOND_NS);
-    enc_u8(&e, !made);
+    enc_u8(&e, result == BACKUP_FAILED);
     enc_raw(&e, reason, strlen(reason));
-    int err = made ? record_put(c, BACKUP_GOOD_RECORD, enc_view(&e), deadline_ns, &msg) : 0;
+    int err = result == BACKUP_GOOD
+                  ? record_put(c, BACKUP_GOOD_RECORD, enc_view(&e), deadline_ns, &msg)
+                  : 0;
     if (err == 0)
         err = record_put(c, BACKUP_LAST_RECORD, enc_view(&e), deadline_ns, &msg);
     if (err == 0)

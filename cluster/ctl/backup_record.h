@@ -14,7 +14,12 @@
 void backup_record_begin(struct client *c);
 /* True if an attempt is recorded as begun and not ended. False also if the cluster does not say. */
 bool backup_record_has_begun(struct client *c);
-/* made: a backup that can be restored was added. text: why not; or a warning, or "". */
-void backup_record_end(struct client *c, bool made, const char *text);
+enum backup_result {
+    BACKUP_FAILED,
+    BACKUP_IN_CLUSTER, /* it would be lost with the cluster, so it does not count as the last good one */
+    BACKUP_GOOD,
+};
+/* text: why it has failed; or a warning, or "". */
+void backup_record_end(struct client *c, enum backup_result result, const char *text);
 /* After a restore: earlier backups of this cluster have none of its files. */
 void backup_record_clear(struct client *c);

@@ -20,7 +20,6 @@
 #include "cluster/ctl/backup_snapshot.h"
 #include "cluster/ctl/backup_verbs.h"
 #include "cluster/ctl/lost_files.h"
-#include "cluster/ctl/mounts.h"
 
 #define NAMING_MS   600000 /* for the paths of lost data */
 #define SETTINGS_MS 30000
@@ -35,6 +34,7 @@ static int fail(const struct errmsg *msg)
 /* The result of one attempt to take a backup. */
 struct outcome {
     bool made;         /* a backup that can be restored was added */
+    bool in_cluster;   /* it is stored in the cluster that it is to protect */
     bool locked_out;   /* another process has the directory */
     struct errmsg why; /* not empty: the command fails, for this reason */
 };
@@ -83,7 +83,8 @@ static void judge_saved(struct client *c, const struct saving *s, uint64_t n_los
                         struct outcome *out)
 {
     g_autoptr(GArray) files = findings_new();
-    *out = (struct outcome){.made = n_lost == 0};
+    out->made = n_lost == 0;
+    out->why = (struct errmsg){""}; /* a first attempt may have failed */
     if (n_lost == 0)
         return;
     lost_files_judge(s->lost, c, clock_mono_ms() + NAMING_MS, files);
@@ -295,6 +296,7 @@ static void save_to_dir(struct client *c, const struct backup_args *g,
     const bool has_settings = err == 0 && save_settings(c, s, head, &no_settings) == 0;
     if (err == 0)
         err = backup_dir_end(s, fd, head, &name, &out->why);
+    out->in_cluster = err == 0 && place_fd_is_in_cluster(c, fd);
     close_fd(&fd);
     if (err < 0) {
         backup_dir_abort(s);
@@ -384,26 +386,30 @@ static void save_to_stdout(struct client *c, const struct backup_args *g,
                                    .base_paths = base ? list_since(g, base, paths) : NULL,
                                    .key = g->key,
                                    .rate = g->bytes_s};
-    if (saving_run(&saving, c, STDOUT_FILENO, o, head, &p, &out->why) == 0)
+    if (saving_run(&saving, c, STDOUT_FILENO, o, head, &p, &out->why) == 0) {
+        out->in_cluster = place_fd_is_in_cluster(c, STDOUT_FILENO);
         judge_saved(c, &saving, p.totals.lost, out);
-    else if (p.needs_snapshot)
+    } else if (p.needs_snapshot) {
         (void)errmsg_set(&out->why, -ERR_NOT_FOUND,
                          "%s; run the backup again, best with --snapshot", out->why.text);
+    }
 }
 
 /* --- the command ------------------------------------------------------------------------------- */
 
-/* dir NULL: standard output. Such a backup is still of use against a wrong rm, or to be copied away. */
-static const char *warn_of_own_mount(struct client *c, const char *dir)
+/* A backup in the cluster is no failure: it is still of use against a wrong rm, or to be copied away. */
+static void record_outcome(struct client *c, const struct outcome *out)
 {
-    static const char warning[] = "it lies in a mount of this very cluster, and is lost with it; "
-                                  "copy it to another filesystem";
-    struct stat st;
-    if ((dir ? stat(dir, &st) : fstat(STDOUT_FILENO, &st)) < 0 ||
-        !mounts_is_in_cluster(&st, client_cluster(c)))
-        return "";
-    (void)ctl_error("backup: warning: %s", warning);
-    return warning;
+    enum backup_result result = out->made ? BACKUP_GOOD : BACKUP_FAILED;
+    const char *warning = "";
+    if (out->made && out->in_cluster) {
+        result = BACKUP_IN_CLUSTER;
+        warning = "it lies in a mount of this very cluster and is lost with it, so it does not "
+                  "count for backup-max-age; back up to another filesystem";
+        (void)ctl_error("backup: warning: %s", warning);
+    }
+    if (!out->locked_out || !backup_record_has_begun(c))
+        backup_record_end(c, result, out->why.text[0] ? out->why.text : warning);
 }
 
 /* dir NULL: standard output. */
@@ -472,8 +478,6 @@ int backup_take(struct ctl *ctl, const struct backup_args *g, const char *to)
         return CTL_FAILED;
     struct outcome out = {0};
     take(c, *g, pipe ? NULL : to, &out); /* after connecting, so that a bad key is recorded, too */
-    const char *warning = out.made ? warn_of_own_mount(c, pipe ? NULL : to) : "";
-    if (!out.locked_out || !backup_record_has_begun(c))
-        backup_record_end(c, out.made, out.why.text[0] ? out.why.text : warning);
+    record_outcome(c, &out);
     return out.made && !out.why.text[0] ? CTL_OK : fail(&out.why);
 }

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/ctl/mounts.h"
 
-#include <inttypes.h>
 #include <libmount/libmount.h>
 
 /* A part of a mount that is bound elsewhere has no .raftfs, and that of a covered mount is out of reach. */
@@ -28,15 +27,4 @@ char *mounts_find(const struct stat *file, bool *ret_several)
     mnt_unref_table(table);
     *ret_several = several;
     return root;
-}
-
-bool mounts_is_in_cluster(const struct stat *file, uint64_t cluster)
-{
-    bool several;
-    g_autofree char *root = mounts_find(file, &several), *status = NULL;
-    if (!root)
-        return false;
-    g_autofree char *path = g_strconcat(root, "/.raftfs/status", NULL);
-    g_autofree char *heading = g_strdup_printf("cluster %016" PRIx64, cluster);
-    return g_file_get_contents(path, &status, NULL, NULL) && g_str_has_prefix(status, heading);
 }

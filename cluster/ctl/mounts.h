@@ -8,5 +8,3 @@
 /* The root of the mount that `file` lies in, or with NULL that of the only mount; g_free it. NULL: there
  * is none, or *ret_several. */
 char *mounts_find(const struct stat *file, bool *ret_several);
-/* Does the file lie in a mount of this cluster? False also if the mount does not show its status to us. */
-bool mounts_is_in_cluster(const struct stat *file, uint64_t cluster);

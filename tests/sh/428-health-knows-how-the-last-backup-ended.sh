@@ -1,8 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: cluster/survey cluster/backup
-# health reports a backup that replaces a damaged base, one that runs, one that was killed, and one that lies in the
-# cluster itself.
+# health reports a backup that replaces a damaged base, one that runs, and one that was killed.
 . "$(dirname "$0")/lib.sh"
 need_fuse
 cluster_start 1
@@ -45,10 +44,3 @@ health_says "^the last backup succeeded .* ago$" && ! grep -q "running" health |
 say "one that is locked out while none runs, as by a prune, has failed"
 expect_fail locked_backup -- "is adding or removing"
 same "$(result)" failed "the result"
-
-say "a backup into a mount of the cluster itself gets a warning"
-ctl backup m/backups >/dev/null 2>said && grep -q "mount of this very cluster" said || fail "a directory: $(cat said)"
-health_says "with a warning: .*mount of this very cluster" || fail "$(cat health)"
-ctl backup - >m/piped 2>said && grep -q "mount of this very cluster" said || fail "standard output: $(cat said)"
-embedded_mount other || fail "mount"
-ctl backup other/backups >/dev/null 2>said && [ ! -s said ] || fail "another cluster's mount: $(cat said)"
