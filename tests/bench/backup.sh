@@ -5,7 +5,7 @@
 #   sh tests/bench/backup.sh [MIB [FILES]]      default 256 and 4000; three TLS nodes
 #
 # One large file of MIB and FILES small ones of 4 KiB. tar reads through a new mount, and writes through
-# another one. In MB/s of content, and how many times as fast as tar.
+# another one. In MB/s of content, and how many times as fast as tar; with a key also how much longer it takes than without.
 . "$(dirname "$0")/../lib/bench.sh"
 mib=${1:-256}
 files=${2:-4000}
@@ -31,6 +31,11 @@ beside() { # WHAT TAR
     awk -v what="$1" -v tar="$(cat "$2")" '{ printf "%s\t%.0f MB/s\ttar %.0f MB/s\t%.1f times\n", what, $1, tar, $1 / tar }' "$1"
 }
 
+beside_plain() { # WHAT
+    awk -v what="$1" -v plain="$(cat "$1")" '{ printf "%s --key\t%.0f MB/s\tplain %.0f MB/s\t%+.0f %% time\n", what, $1, plain, (plain / $1 - 1) * 100 }' "$1-key"
+}
+
+raftfsctl backup newkey - >key || fail "newkey"
 cluster_start 3
 cluster_mount writer || fail "mount"
 mkdir -p writer/data/small backups
@@ -41,12 +46,19 @@ cluster_mount reader || fail "mount"
 rate tar-out pack
 unmount reader || fail "umount"
 rate backup ctl backup backups
+rate backup-key ctl backup --key key encrypted
 rate verify raftfsctl backup verify backups
+rate verify-key raftfsctl backup verify --key key encrypted
 mount_with old -o backup=backups || fail "mount the backup"
 rate mounted sh -c 'tar c -C old data | cat' # tar reads nothing for /dev/null
 unmount old || fail "umount"
+mount_with old -o backup=encrypted,key=key || fail "mount the encrypted backup"
+rate mounted-key sh -c 'tar c -C old data | cat'
+unmount old || fail "umount"
 new_cluster
 rate restore ctl restore backups
+new_cluster
+rate restore-key ctl restore --key key encrypted
 new_cluster
 cluster_mount writer || fail "mount"
 rate tar-in unpack
@@ -54,3 +66,4 @@ beside backup tar-out
 beside verify tar-out
 beside mounted tar-out
 beside restore tar-in
+for what in backup verify mounted restore; do beside_plain $what; done
