@@ -54,8 +54,8 @@ static bool start_janitor(const char *ssh)
     if (!dir)
         return false;
     const char *argv[] = {"/bin/sh", "-c", janitor_script, "end_masters", dir, ssh, NULL};
-    const GSpawnFlags flags =
-        G_SPAWN_DO_NOT_REAP_CHILD | G_SPAWN_STDOUT_TO_DEV_NULL | G_SPAWN_STDERR_TO_DEV_NULL;
+    const GSpawnFlags flags = G_SPAWN_DO_NOT_REAP_CHILD | G_SPAWN_CLOEXEC_PIPES |
+                              G_SPAWN_STDOUT_TO_DEV_NULL | G_SPAWN_STDERR_TO_DEV_NULL;
     if (!g_spawn_async_with_pipes(NULL, (char **)argv, NULL, flags, leave_session, NULL,
                                   &janitor.pid, &janitor.pipe, NULL, NULL, NULL)) {
         (void)rmdir(dir);
