@@ -62,9 +62,17 @@ int files_put(const char *path, struct bytes content, mode_t mode, struct errmsg
 int files_make_dir(const char *path, mode_t mode, struct errmsg *msg)
 {
     g_autofree char *parent = g_path_get_dirname(path);
-    if (g_mkdir_with_parents(parent, 0755) < 0 || (mkdir(path, mode) < 0 && errno != EEXIST))
-        return errmsg_set(msg, err_from_errno(errno), "make directory %s: %s", path,
-                          strerror(errno));
+    if (access(parent, F_OK) < 0 && errno == ENOENT && !g_str_equal(parent, path)) {
+        const int err = files_make_dir(parent, 0755, msg);
+        if (err < 0)
+            return err;
+    }
+    /* With chmod, an interruption would leave the wrong mode for good. */
+    const mode_t mask = umask(0);
+    const int no = mkdir(path, mode) < 0 ? errno : 0;
+    (void)umask(mask);
+    if (no != 0 && no != EEXIST)
+        return errmsg_set(msg, err_from_errno(no), "make directory %s: %s", path, strerror(no));
     return durable_sync_dir(parent, msg);
 }
 

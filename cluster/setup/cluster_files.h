@@ -20,7 +20,8 @@ NODISCARD int files_replace(const char *path, const GString *text, struct errmsg
 /* The same with exactly this mode, and through a temporary name that no user's file has. */
 #define FILES_PUT_SUFFIX ".raftfs-new"
 NODISCARD int files_put(const char *path, struct bytes content, mode_t mode, struct errmsg *msg);
-/* Makes the directory unless it exists, and its parents with mode 0755. */
+/* Makes the directory unless it exists, and its parents with mode 0755, whatever the umask is. No other thread may
+ * create files meanwhile. */
 NODISCARD int files_make_dir(const char *path, mode_t mode, struct errmsg *msg);
 /* Could this user make that directory, or files in it? */
 NODISCARD int files_check_writable(const char *path, struct errmsg *msg);
