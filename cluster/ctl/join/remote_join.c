@@ -70,9 +70,7 @@ static int run(struct remote_join *r, const struct bundle *b, enum join_mode mod
     const int status = ssh_run_command(r->destination, command, &io, msg);
     if (status > 0 && is_check && !strstr(r->errors->str, "raftfsctl: join: ")) {
         g_string_append(r->errors, output->str);
-        return errmsg_set(msg, -ERR_NOT_FOUND,
-                          "it has no `raftfsctl join`: install this version of raftfs there, and "
-                          "log in as root, or by --ssh=USER@ as a user who may sudo");
+        return errmsg_set(msg, -ERR_NOT_FOUND, "`raftfsctl join` does not run there; see above");
     }
     g_string_append(report, output->str);
     if (status > 0)
@@ -147,6 +145,20 @@ static int check_probed(struct remote_join *r, const struct installation *found,
     return err;
 }
 
+/* For a login that may not run sh as root. A rule of sudoers may still name the full path. */
+static int check_restricted(struct remote_join *r, const struct bundle *plan, GString *report,
+                            struct errmsg *msg)
+{
+    r->program = INSTALLATION_CTL;
+    const int err = run(r, plan, JOIN_CHECK, report, msg);
+    if (err != -ERR_NOT_FOUND)
+        return err;
+    return errmsg_set(msg, -ERR_DENIED,
+                      "this login can run neither raftfsctl nor sh as root: " SSH_LOGIN_ADVICE
+                      ". Or leave --ssh out, and give the output of `raftfsctl bundle` to "
+                      "`sudo raftfsctl join` there");
+}
+
 /* The plain command goes first, because sudoers may allow nothing else. */
 static int check(struct remote_join *r, const struct bundle *plan, GString *report,
                  struct errmsg *msg)
@@ -156,10 +168,8 @@ static int check(struct remote_join *r, const struct bundle *plan, GString *repo
     if (err != -ERR_NOT_FOUND)
         return err;
     err = installation_probe(r->destination, &found, msg);
-    if (err == -ERR_DENIED && !r->replace) { /* Such a rule may name the full path. */
-        r->program = INSTALLATION_CTL;
-        return run(r, plan, JOIN_CHECK, report, msg);
-    }
+    if (err == -ERR_DENIED && !r->replace)
+        return check_restricted(r, plan, report, msg);
     return err < 0 ? err : check_probed(r, &found, plan, report, msg);
 }
 

@@ -133,8 +133,7 @@ int ssh_feed_script(const char *destination, const char *script, const char *con
         return status;
     if (!begin)
         return errmsg_set(msg, -ERR_DENIED, "%s",
-                          destination ? "this login cannot run sh as root: log in as root, or by "
-                                        "--ssh=USER@ as a user who may sudo without a password"
+                          destination ? "this login cannot run sh as root: " SSH_LOGIN_ADVICE
                                       : "this needs root");
     begin += strlen(BEGIN);
     const char *end = g_strrstr(begin, END);

@@ -11,6 +11,9 @@
 
 #include "cluster/ctl/join/subprocess.h"
 
+#define SSH_LOGIN_ADVICE                                                                           \
+    "log in as root, or by --ssh=USER@ as a user who may sudo without a password"
+
 /* `script` is a constant for sh. `args` ends with NULL; they arrive as $1, $2, ... and stay text, whatever they
  * contain. Standard output is appended to `output` unless that is NULL. Returns the script's exit status, which must
  * not be 255; -ERR_UNREACHABLE if the login fails or the connection is lost or falls silent; -ERR_DENIED if the
