@@ -195,12 +195,10 @@ int bundle_unpack(const struct bundle *b, GString *report, struct errmsg *msg)
             files_put(path, bytes_str(f->text), g_str_has_suffix(path, ".key") ? 0600 : 0644, msg);
         written++;
     }
-    if (err == 0)
-        err = machine_key_adopt(b, report, msg);
     for (unsigned i = 0; i < b->n_nodes && err == 0; i++)
         err = bundle_note_joined(b->dir, b->nodes[i].id, msg);
     if (err == 0 && written > 0)
         g_string_append_printf(report, "wrote %u file%s to %s\n", written, written == 1 ? "" : "s",
                                b->dir);
-    return err;
+    return err < 0 ? err : machine_key_adopt(b, report, msg);
 }

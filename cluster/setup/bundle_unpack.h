@@ -15,5 +15,6 @@
 NODISCARD int bundle_check(const struct bundle *b, struct errmsg *msg);
 
 /* Durably writes what is missing of a bundle that has passed that check, and can be repeated after an
- * interruption. Appends lines for the user to `report`. */
+ * interruption. Appends lines for the user to `report`. 1: client.conf now names another key, which running mounts
+ * take only when they are restarted. */
 NODISCARD int bundle_unpack(const struct bundle *b, GString *report, struct errmsg *msg);

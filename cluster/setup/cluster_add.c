@@ -251,7 +251,7 @@ int cluster_conf_copy_peers(const char *path, const char *from, struct errmsg *m
 }
 
 /* The address in the node's own peer line, or NULL. */
-static const char *peer_address(const struct conf *conf, uint32_t node)
+const char *cluster_conf_address(const struct conf *conf, uint32_t node)
 {
     g_autofree char *name = g_strdup_printf("n%u ", node);
     for (const struct conf_entry *e = NULL; (e = conf_next(conf, "peer", e)) != NULL;)
@@ -272,7 +272,7 @@ int cluster_conf_move(const char *path, uint32_t node, const char *address, stru
         return err;
     if (!g_file_get_contents(path, &text, NULL, &error))
         return errmsg_set(msg, -ERR_IO, "%s", error->message);
-    const char *old = peer_address(conf, node);
+    const char *old = cluster_conf_address(conf, node);
     g_autofree char *listens = g_strdup_printf("listen %s", old ? old : "");
     g_auto(GStrv) lines = g_strsplit(g_strchomp(text), "\n", -1);
     g_autoptr(GString) s = g_string_new(NULL);

@@ -8,6 +8,7 @@
  */
 #pragma once
 
+#include "cluster/base/conf.h"
 #include "cluster/setup/cluster_init.h"
 
 struct cluster_add {
@@ -28,6 +29,8 @@ struct cluster_add {
 NODISCARD int cluster_add_check(const struct cluster_add *o, struct errmsg *msg);
 NODISCARD int cluster_add(const struct cluster_add *o, struct errmsg *msg);
 
+/* The address in the node's `peer` line, which lives in `conf`; or NULL. */
+const char *cluster_conf_address(const struct conf *conf, uint32_t node);
 /* The `peer` line of a node in a configuration: put or changed, with address NULL taken out. No
  * error if the file does not exist, for an administrator may keep client.conf elsewhere. A file
  * that would name no peer any more is left as it is. */

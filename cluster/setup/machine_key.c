@@ -65,12 +65,10 @@ int machine_key_adopt(const struct bundle *b, GString *report, struct errmsg *ms
     int err = cluster_conf_with_holder(b->dir, path, offered, &text, msg);
     if (err == 0)
         err = files_put(path, bytes_str(text), 0644, msg);
-    if (err == 0)
-        g_string_append_printf(
-            report,
-            "%s now uses %s instead of %s; a running mount follows after raftfs --restart DIR\n",
-            path, offered, used);
-    return err;
+    if (err < 0)
+        return err;
+    g_string_append_printf(report, "%s now uses %s instead of %s\n", path, offered, used);
+    return 1;
 }
 
 bool machine_key_is_used(const char *dir)

@@ -23,7 +23,7 @@ NODISCARD int machine_key_make(const char *dir, const char *other_conf, uint32_t
  * names the keys that were revoked in `dir`, so that a machine which returns gives up its old one. */
 char *machine_key_client_conf(const char *dir, const char *text);
 /* Once the bundle's files are written: points an existing client.conf at the bundle's machine key, if its own key
- * was revoked, or if the bundle was made for that key alone. Appends a line to `report` if it does. */
+ * was revoked, or if the bundle was made for that key alone. If it does, it appends a line to `report` and returns 1. */
 NODISCARD int machine_key_adopt(const struct bundle *b, GString *report, struct errmsg *msg);
 /* Does the client.conf in `dir` name a machine key? */
 bool machine_key_is_used(const char *dir);

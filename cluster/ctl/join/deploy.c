@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/ctl/join/deploy.h"
 
+#include <errno.h>
 #include <stdio.h>
+#include "cluster/base/fd.h"
 #include "cluster/base/net/addr.h"
 #include "cluster/base/net/own_address.h"
 #include "cluster/ctl/ctl.h"
@@ -9,6 +11,9 @@
 #include "cluster/ctl/join/remote_join.h"
 #include "cluster/setup/bundle_pack.h"
 #include "cluster/setup/machine.h"
+
+#define CONNECT_S     5
+#define ADDRESSES_MAX 4
 
 /* --- options ---------------------------------------------------------------------------------- */
 
@@ -117,6 +122,46 @@ void deploy_destroy(struct deploy *d)
 
 /* --- running join ----------------------------------------------------------------------------- */
 
+/* Returns 0 or an errno. */
+static int try_to_connect(const struct addr_sock *s)
+{
+    const struct timeval limit = {.tv_sec = CONNECT_S};
+    int fd = socket(s->any.sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    const bool connects = fd >= 0 &&
+                          setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit)) == 0 &&
+                          connect(fd, &s->any, s->len) == 0;
+    const int no = connects ? 0 : errno == EINPROGRESS ? ETIMEDOUT : errno;
+    close_fd(&fd);
+    return no;
+}
+
+/* Only now is it known that the node listens. To `health`, a firewall may look like a node that does not run. */
+static void warn_if_blocked(const struct deploy *d, const struct bundle_node *n)
+{
+    struct addr a;
+    struct addr_sock all[ADDRESSES_MAX];
+    int no = 0;
+    const int count =
+        addr_parse(n->listen, NULL, &a) < 0 ? 0 : addr_resolve(&a, NULL, all, ADDRESSES_MAX);
+    for (int i = 0; i < count; i++)
+        if ((no = try_to_connect(&all[i])) == 0)
+            return;
+    if (no != 0)
+        (void)ctl_error("warning: %s: n%u runs, but %s cannot be reached from here (%s). Open that "
+                        "port in the firewall of each node's machine, as by `ufw allow %u/tcp`, or "
+                        "`firewall-cmd --permanent --add-port=%u/tcp && firewall-cmd --reload`",
+                        d->destination, n->id, n->listen, strerror(no), a.port, a.port);
+}
+
+static void check_ports(const struct deploy *d, const char *report)
+{
+    for (const struct bundle_node *n = d->plan->nodes; n < d->plan->nodes + d->plan->n_nodes; n++) {
+        g_autofree char *line = g_strdup_printf(JOIN_NODE_RUNS, n->id);
+        if (strstr(report, line))
+            warn_if_blocked(d, n);
+    }
+}
+
 static int run_join(const struct deploy *d, const struct bundle *b, enum join_mode mode,
                     struct errmsg *msg)
 {
@@ -127,9 +172,11 @@ static int run_join(const struct deploy *d, const struct bundle *b, enum join_mo
     for (char *p = report->str; *p; p++)
         if (g_ascii_iscntrl(*p) && *p != '\n')
             *p = '?';
-    for (char *rest = report->str; rest && rest[0];)
+    g_autofree char *lines = g_strdup(report->str);
+    for (char *rest = lines; rest && rest[0];)
         printf("%s: %s\n", d->destination, strsep(&rest, "\n"));
     (void)fflush(stdout);
+    check_ports(d, report->str);
     return err;
 }
 

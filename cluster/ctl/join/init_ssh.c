@@ -4,8 +4,8 @@
 #include <limits.h>
 #include <stdlib.h>
 #include "cluster/ctl/ctl.h"
+#include "cluster/ctl/join/init_address.h"
 #include "cluster/setup/cluster_files.h"
-#include "cluster/setup/init_repeat.h"
 
 struct machines {
     unsigned n;
@@ -78,7 +78,8 @@ static int join_all(const struct machines *m)
     if (refused->len > 0)
         status = ctl_error("init: cannot join:%s; follow the advice above", refused->str);
     if (missing->len > 0)
-        return ctl_error("init: still to join:%s; run the same command again to continue",
+        return ctl_error("init: still to join:%s; run the same command again to continue, or "
+                         "with the right address if that was wrong",
                          missing->str);
     return status;
 }
@@ -108,9 +109,12 @@ int init_ssh(const struct deploy_options *options, const struct cluster_init *re
         return ctl_usage(
             "init: --ssh=%s names one host, but there are %u: give --ssh or --ssh=USER@",
             options->ssh, m.n);
-    const int exists = init_repeat(&o, &msg);
+    struct init_moved moved;
+    const int exists = init_repeat(&o, &moved, &msg);
     if (exists < 0)
         return ctl_error("init: %s", msg.text);
+    if (init_address_correct(&o, &moved) != CTL_OK)
+        return CTL_FAILED;
     g_autofree char *conf = exists ? g_build_filename(dir, "admin.conf", NULL) : NULL;
     for (unsigned i = 0; i < m.n; i++)
         (void)deploy_check(m.all[i], conf);

@@ -7,6 +7,7 @@
 #include "cluster/base/text/shorten.h"
 #include "cluster/ctl/join/boot_mounts.h"
 #include "cluster/ctl/join/fstab.h"
+#include "cluster/ctl/join/rekey.h"
 #include "cluster/ctl/join/units.h"
 #include "cluster/setup/bundle_unpack.h"
 #include "cluster/setup/cluster_files.h"
@@ -66,7 +67,7 @@ static int start_node(const struct bundle *b, uint32_t id, GString *report, stru
     if (err == 0)
         err = units_run("start", unit, msg);
     if (err == 0)
-        g_string_append_printf(report, "%s runs, and starts at boot\n", unit);
+        g_string_append_printf(report, JOIN_NODE_RUNS, id);
     return err < 0 ? err : disable_predecessors(b->dir, id, report, msg);
 }
 
@@ -122,8 +123,12 @@ static int run_steps(const struct bundle *b, enum join_mode mode, GString *repor
         return errmsg_set(msg, -ERR_NOT_FOUND,
                           "there is no %s: leave --mount out, and give it to `cert add NAME --ssh`",
                           conf);
-    err = bundle_unpack(b, report, msg);
-    if (err == 0 && b->mount && !state.has_line) {
+    const int has_new_key = bundle_unpack(b, report, msg);
+    if (has_new_key < 0)
+        return has_new_key;
+    if (has_new_key)
+        rekey_mounts(b->dir, mode == JOIN_NO_START, report);
+    if (b->mount && !state.has_line) {
         err = fstab_add(conf, b->mount, msg);
         if (err == 0)
             g_string_append_printf(report, "added %s to /etc/fstab\n", b->mount);

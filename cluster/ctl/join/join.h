@@ -7,11 +7,13 @@
 /* The last line of the report after success. A caller on another machine looks for it. */
 #define JOIN_READY  "ready to join\n"
 #define JOIN_JOINED "joined\n"
+/* A line of the report for each node that listens. */
+#define JOIN_NODE_RUNS "raftfsd@n%u runs, and starts at boot\n"
 
 enum join_mode {
     JOIN_CHECK,    /* changes nothing */
     JOIN_NO_START, /* writes the files and the line of fstab */
-    JOIN_START,    /* also enables and starts units, but restarts none */
+    JOIN_START, /* also enables and starts units, and restarts only mounts whose key it changes */
 };
 
 /* Checks everything before it changes anything, and can be repeated. Appends lines for the
