@@ -19,9 +19,12 @@
 #include "cluster/setup/cluster_cert.h"
 #include "cluster/setup/cluster_files.h"
 #include "cluster/setup/machine_key.h"
+#include "cluster/setup/mount_table.h"
+#include "fs/salvage/path_inodes.h"
 
 #define DAY_S         86400
 #define LEVEL_POLL_US 100000
+#define LOOKUP_MS     2000
 
 static const char *role_of(const struct tls_cert *c)
 {
@@ -209,11 +212,13 @@ static void print_granted(const char *name, const struct tls_peer *is)
                printable_text(&a, bytes_str(g_strchug(limits))));
 }
 
-static void register_added(const struct ctl *ctl, const char *dir, const char *name)
+/* Returns whether the cluster serves. */
+static bool register_added(const struct ctl *ctl, const char *dir, const char *name)
 {
     struct errmsg msg;
     g_autoptr(GArray) all = known_certs_read(dir);
-    if (known_certs_try_sync(all, ctl, &msg) < 0)
+    const bool serves = known_certs_try_sync(all, ctl, &msg) == 0;
+    if (!serves)
         printf("%s is valid, but other administrators may not see it yet: %s\n", name, msg.text);
     for (guint i = 0; i < all->len; i++) {
         const struct known_cert *k = KNOWN_CERT(all, i);
@@ -221,6 +226,61 @@ static void register_added(const struct ctl *ctl, const char *dir, const char *n
             (void)ctl_error("warning: another certificate is named %s too; `cert list` shows it",
                             name);
     }
+    return serves;
+}
+
+enum presence { PRESENCE_UNKNOWN, PRESENT, ABSENT };
+
+static enum presence look_up_directory(const struct ctl *ctl, const char *path)
+{
+    const struct client_options o = {.conf = ctl->conf, .name = "raftfsctl"};
+    struct client *CLEANUP(client_destroy) c = NULL;
+    struct enc inodes CLEANUP(enc_finish) = {0};
+    struct errmsg msg;
+    size_t depth = 0;
+    if (client_create(&o, &c, &msg) < 0 || client_probe(c, LOOKUP_MS, &msg) < 0 ||
+        path_inodes(c, path, LOOKUP_MS, &inodes) < 0)
+        return PRESENCE_UNKNOWN;
+    for (const char *p = path; *p; p++)
+        depth += *p == '/';
+    return enc_view(&inodes).n / sizeof(uint64_t) > depth ? PRESENT : ABSENT;
+}
+
+/* The part of the path that is a mount point of raftfs here, or NULL; g_free it. It enters no mount, which may hang. */
+static char *mount_point_in(const char *path)
+{
+    g_autoptr(GPtrArray) mounts = NULL;
+    g_autoptr(GPtrArray) fstab = NULL; /* an automount may be waiting */
+    if (mount_table_read("/proc/self/mounts", &mounts, NULL) < 0 ||
+        mount_table_read(MOUNT_FSTAB, &fstab, NULL) < 0)
+        return NULL;
+    g_autofree char *point = g_strdup(path);
+    for (char *slash; (slash = strrchr(point, '/')); *slash = '\0')
+        if (mount_table_has_raftfs(mounts, point) || mount_table_has_raftfs(fstab, point))
+            return TAKE(point);
+    return NULL;
+}
+
+/* It is no error: the directory may be made later, and a cluster may have a path like a mount point's. */
+static void warn_of_subtree(const struct ctl *ctl, const char *name, const struct tls_peer *is,
+                            bool serves)
+{
+    struct arena a CLEANUP(arena_finish) = {0};
+    if (is->role != ROLE_GUEST || g_str_equal(is->directory, "/"))
+        return;
+    const enum presence presence =
+        serves ? look_up_directory(ctl, is->directory) : PRESENCE_UNKNOWN;
+    g_autofree char *point = presence == PRESENT ? NULL : mount_point_in(is->directory);
+    const char *path = printable_text(&a, bytes_str(is->directory));
+    if (point)
+        (void)ctl_error(
+            "warning: --subtree takes a path within raftfs, but %s begins with the mount "
+            "point %s. If that is a mistake, run `cert revoke %s`, and add it again",
+            path, printable_text(&a, bytes_str(point)), name);
+    else if (presence == ABSENT)
+        (void)ctl_error("warning: raftfs has no directory %s, so %s cannot mount yet. Make it; or "
+                        "if it is wrong or a symbolic link, run `cert revoke %s`, and add it again",
+                        path, name, name);
 }
 
 /* Has the same command made this certificate before? */
@@ -268,7 +328,8 @@ static int add(struct ctl *ctl, const char *dir, const char *name, const struct 
     printf("made %s/%s.conf, %s.crt and %s.key; %s needs these and ca.crt, at the same path\n", dir,
            name, name, name, l->admin ? "raftfsctl" : "a mount");
     print_granted(name, &is);
-    register_added(ctl, dir, name);
+    const bool serves = register_added(ctl, dir, name);
+    warn_of_subtree(ctl, name, &is, serves);
     return CTL_OK;
 }
 
@@ -311,7 +372,8 @@ static int add_by_ssh(struct ctl *ctl, const char *name, const struct limits *l,
     printf("%s %s/%s.conf, %s.crt and %s.key\n", exists ? "using the existing" : "made", dir, name,
            name, name);
     print_granted(name, &is);
-    register_added(ctl, dir, name);
+    const bool serves = register_added(ctl, dir, name);
+    warn_of_subtree(ctl, name, &is, serves);
     d->with_ca = with_ca;
     return deploy_join(d) ? CTL_OK : CTL_FAILED;
 }
@@ -512,7 +574,7 @@ static int replace(struct ctl *ctl, const char *dir, const char *name)
         "The old key of %s is revoked. Copy the new %s/%s.crt and %s.key to where they are used.\n"
         "If ca.key may be compromised too, run `cert rotate`.\n",
         name, dir, name, name);
-    register_added(ctl, dir, name);
+    (void)register_added(ctl, dir, name);
     return CTL_OK;
 }
 
