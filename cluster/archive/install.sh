@@ -33,6 +33,14 @@ die() {
 
 has() { command -v "$1" >/dev/null; }
 
+# Ubuntu's coreutils are uutils. Without -d, its sync waits for all filesystems, and reports no error.
+make_durable() { sync -d "$@"; }
+
+# Its `ln -f` fails in a directory that is itself a link, such as /sbin.
+set_link() { # TARGET LINK
+    [ "$(readlink "$2")" = "$1" ] || { rm -f "$2" && ln -s "$1" "$2"; }
+}
+
 lock() {
     [ "$(id -u)" = 0 ] || die "only root may change $PREFIX: use sudo"
     has flock || die "this machine lacks flock: install the package util-linux"
@@ -161,8 +169,10 @@ stage() { # FILE COMMAND...: the command prints its contents
     shift
     make_directory "${copy%/*}"
     new_files="$new_files $file" copies="$copies $copy"
-    "$@" >"$copy"
+    : >"$copy"
+    # Before the contents, so that the mode becomes durable with their size.
     case $file in bin/* | sbin/* | libexec/* | *-generators/*) chmod 755 "$copy" ;; esac
+    "$@" >"$copy"
 }
 
 repack() {
@@ -179,7 +189,7 @@ stage_all() {
     done
     gzip -t "$BUILDS/$build/archive.tar.gz" 2>/dev/null || stage "lib/raftfs/$build/archive.tar.gz" repack
     # shellcheck disable=SC2086,SC2046 # they are several
-    sync $copies $(for dir in $new_directories; do echo "${dir%/*}"; done)
+    make_durable $copies $(for dir in $new_directories; do echo "${dir%/*}"; done)
 }
 
 # shellcheck disable=SC2086 # they are several
@@ -201,7 +211,7 @@ commit() { # PATTERN
         directories="$directories ${copy%/*}"
     done
     # shellcheck disable=SC2086 # they are several
-    sync $directories
+    make_durable $directories
 }
 
 # Keeps the units, alert rules and dashboards that an administrator may have edited.
@@ -209,7 +219,8 @@ save_edited_files() {
     for file in $new_files; do
         case $file in lib/systemd/* | share/raftfs/*) ;; *) continue ;; esac
         [ -f "$PREFIX/$file" ] && ! listed_in "$file" "$BUILDS"/*/manifest >/dev/null || continue
-        ln -f "$PREFIX/$file" "$PREFIX/$file.old"
+        rm -f "$PREFIX/$file.old"
+        ln "$PREFIX/$file" "$PREFIX/$file.old"
         echo "$PREFIX/$file is from no archive, so it is kept as ${file##*/}.old" || :
     done
 }
@@ -219,8 +230,8 @@ reload_systemd() { [ ! -d /run/systemd/system ] || systemctl daemon-reload; }
 # mount(8) and umount(8) look for their helpers only in /sbin. Without the first link they need mount.fuse, which on RHEL
 # is not part of fuse3.
 integrate() {
-    ln -sfn mount.fuse3 /sbin/mount.fuse.raftfs
-    ln -sfn $PREFIX/bin/raftfs /sbin/umount.fuse.raftfs
+    set_link mount.fuse3 /sbin/mount.fuse.raftfs
+    set_link $PREFIX/bin/raftfs /sbin/umount.fuse.raftfs
     ! has systemd-sysusers || SYSTEMD_LOG_LEVEL=warning systemd-sysusers raftfs.conf
     [ -e /srv/raftfs ] || install -d -m 700 /srv/raftfs
     # SELinux gives a new directory the label of its parent, and that of lib is wrong for units.

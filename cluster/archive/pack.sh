@@ -86,7 +86,10 @@ link_program() { # TARGET DIR
     target=$1 dir=$tree/$2
     set -- -o "$dir/${target##*/}" -Wl,--strip-debug,--enable-new-dtags,--no-as-needed \
         -Wl,-rpath,"\$ORIGIN/$(realpath --relative-to="$dir" "$libraries")"
-    for library in $(libraries_of "$target" | cut -d ' ' -f 1); do set -- "$@" "$libraries/$library"; done
+    for library in $(libraries_of "$target" | cut -d ' ' -f 1); do
+        case $library in libcrypto.*) set -- "$@" "$work/no_openssl_conf.o" ;; esac
+        set -- "$@" "$libraries/$library"
+    done
     command=$(ninja -t commands -s "$target")
     eval "${command%%" -o $target "*}" '"$@"' "${command#*" -o $target "}"
     check_glibc "$dir/${target##*/}"
@@ -121,12 +124,13 @@ install_files
 collect_libraries
 
 # The programs will contain this name, so the hash is of what they are linked from.
-inputs=$(checksums "$tree" && checksums "$work/libraries" && cat "$here/pack.sh" && echo "$label")
+inputs=$(checksums "$tree" && checksums "$work/libraries" && cat "$here/pack.sh" "$here"/*.c && echo "$label")
 build=$version-$commit-$(echo "$inputs" | sha256sum | cut -c 1-12)
 libraries=$tree/lib/raftfs/$build
 mkdir "$tree/lib/raftfs"
 mv "$work/libraries" "$libraries"
 for library in "$libraries"/*; do check_glibc "$library"; done
+/usr/bin/gcc -O2 -fPIC -c -o "$work/no_openssl_conf.o" "$here/no_openssl_conf.c"
 for program in $PROGRAMS; do link_program "${program%:*}" "${program#*:}"; done
 
 cat >"$libraries/build-info" <<END

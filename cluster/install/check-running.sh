@@ -16,7 +16,10 @@ echo_lines() { printf '%s\n' "$1"; }
 
 # Prints a command's output and errors. Any file may be on a mount that hangs, where even SIGKILL does not end a process;
 # then only head ends, which frees the caller. Another user's process must get neither root's terminal nor the installer's lock.
-bounded() { setsid -w timeout -s KILL $LIMIT_S sh -c '"$@" 2>&1 | head -c 1000000' sh "$@" </dev/null 9>&-; }
+# The shell kills its process group, because the timeout of uutils would kill only the shell.
+bounded() {
+    setsid -w timeout $LIMIT_S sh -c 'trap "kill -KILL 0" TERM; "$@" 2>&1 | head -c 1000000 & wait' sh "$@" </dev/null 9>&-
+}
 
 # A container has programs of its own, which this installation does not replace.
 is_of_this_system() { [ "$(bounded sh -c '[ "$1/root/usr" -ef /usr ] && echo yes' sh "$process")" = yes ]; }
