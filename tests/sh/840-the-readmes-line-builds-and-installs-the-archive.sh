@@ -1,8 +1,9 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: cluster/archive man
-# The line of README.md that builds and installs the archive works as it stands, also beside an archive that was unpacked
-# earlier. A stand-in for mmdebstrap delivers what pack.sh has made of this build; tests/archive.sh has the real one.
+# The line of README.md that builds and installs the archive works as it stands: over the programs of its `meson install`,
+# and beside an archive that was unpacked earlier.
+# A stand-in for mmdebstrap delivers what pack.sh has made of this build; tests/archive.sh has the real one.
 . "$(dirname "$0")/lib.sh"
 archive=$(sh "$top/tests/lib/archive.sh" "$bin") || exit
 mkdir work work/made work/bin && cp "$archive"* work/made && sh "$top/cluster/install/copy-source.sh" work/source ||
@@ -13,7 +14,7 @@ grep '^\$ .*cluster/archive/build\.sh' "$top/README.md" | cut -c 3- | grep . >wo
 
 cat >work/main <<'END'
 set -e
-rm /usr/local/bin/raftfs* /usr/local/sbin/raftfs* /usr/local/libexec/raftfs/* && rmdir /run/systemd/system
+rmdir /run/systemd/system
 mkdir raftfs-0.1.0-earlier && ln -s /bin/false raftfs-0.1.0-earlier/install
 cp -r /run/work/source raftfs && cd raftfs
 PATH=/run/work/bin:$PATH sh /run/work/line >&2
