@@ -25,8 +25,9 @@
  * told. purpose: what the dialer opened the connection for; bulk keeps snapshot chunks from delaying
  * heartbeats; of a client, read anywhere: a node that follows is to serve a TXN without writes
  * itself, at a read point that its leader confirms, where else it would answer NOT_LEADER.
+ * Monitor: a client whose requests are not counted as load. Older nodes take it for any other client.
  * software: also which feature levels it speaks (level.h). */
-enum hello_purpose { HELLO_MAIN = 0, HELLO_BULK = 1, HELLO_READ_ANYWHERE = 2 };
+enum hello_purpose { HELLO_MAIN = 0, HELLO_BULK = 1, HELLO_READ_ANYWHERE = 2, HELLO_MONITOR = 3 };
 /* Stays so: released programs refuse any other, and what changes goes by levels. FRAME_VERSION is the
  * framing's. */
 #define HELLO_PROTOCOL 9

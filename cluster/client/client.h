@@ -76,6 +76,7 @@ struct client_options {
     uint32_t near;                          /* a node on the same machine; 0: none */
     const struct client_listener *listener; /* it outlives the client; NULL: keeps nothing */
     bool reads_locally; /* looks for nodes on this machine, for txn.bulk; unless read-from is set */
+    bool monitors;      /* the nodes do not count its requests as load; it ignores read-from */
     bool
         polls; /* for small answers, before it sleeps (base/net/busy_poll.h): somebody waits for each */
 };

@@ -55,7 +55,7 @@ static int load_read_from(struct client *c, const struct conf *conf, struct errm
 
     if (!e && c->options.reads_locally)
         local_node_init(c);
-    if (!e || strcmp(e->value, "leader") == 0)
+    if (!e || c->options.monitors || strcmp(e->value, "leader") == 0)
         return 0;
     if (strcmp(e->value, "any") != 0)
         return conf_error(e, msg, "read-from: expected leader or any");

@@ -177,7 +177,7 @@ static int open_one(struct client *c, struct client_call *call, uint64_t deadlin
 
     if (c->tls) /* if the new ones are wrong, those before may still do */
         (void)tls_ctx_refresh(c->tls, msg);
-    dial.purpose = anywhere ? HELLO_READ_ANYWHERE : HELLO_MAIN;
+    dial.purpose = anywhere ? HELLO_READ_ANYWHERE : c->options.monitors ? HELLO_MONITOR : HELLO_MAIN;
     uint64_t until_ns = deadline_in(dial.via ? DETOUR_DIAL_MS : CONNECT_MS);
     int r = pool_conn_open(c, call, &dial, deadline_first(deadline_ns, until_ns), cancel, &x, msg);
     if (r < 0 && dial.via)

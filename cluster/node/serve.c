@@ -205,7 +205,7 @@ static void serve_other(struct conn *c, unsigned type, uint64_t id, struct bytes
 void serve_frame(struct conn *c, unsigned type, uint64_t id, struct bytes body)
 {
     const struct request_kind *s = find_kind(type);
-    if (!c->peer && !c->self && !c->node->again_ns) {
+    if (!c->peer && !c->self && !c->monitors && !c->node->again_ns) {
         c->node->counters.client_requests++;
         c->node->counters.client_bytes_received += body.n;
     }

@@ -191,7 +191,7 @@ void page_destroy(struct page *p)
 int page_create(const struct page_options *o, struct http *h, struct page **ret, struct errmsg *msg)
 {
     struct client *client;
-    const struct client_options co = {.conf = o->conf, .name = "status page"};
+    const struct client_options co = {.conf = o->conf, .name = "status page", .monitors = true};
     int err = client_create(&co, &client, msg);
     if (err < 0)
         return err;

@@ -34,6 +34,7 @@ struct conn {
     bool self;           /* no net: frames go to asks_to_self */
     uint8_t purpose;     /* enum hello_purpose */
     bool read_anywhere;  /* a client that asks any node for its reads */
+    bool monitors;       /* a client whose requests are no load: a status page */
     struct peer *peer;   /* the member at the other end (dialed: as expected); NULL: a client */
     uint64_t opened_at;  /* tick */
     uint64_t serial;     /* of a member's hello, higher in each that its process sends; 0: not told */

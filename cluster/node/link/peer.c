@@ -347,6 +347,7 @@ static int greet_client(struct conn *c, const struct msg_hello *h, struct errmsg
     if (c->role == ROLE_NONE)
         c->role = ROLE_ADMIN; /* the owner of the Unix socket */
     c->read_anywhere = h->purpose == HELLO_READ_ANYWHERE;
+    c->monitors = h->purpose == HELLO_MONITOR;
     c->greeted = true;
     return 0;
 }

@@ -10,6 +10,7 @@ struct request *request_create(struct node *n, struct conn *c, uint64_t id, unsi
     struct request *r = g_new0(struct request, 1);
     r->node = n;
     r->token = c ? c->token : 0;
+    r->monitors = c && c->monitors;
     r->id = id;
     r->type = type;
     r->began_ns = n->again_ns ? n->again_ns : n->env.mono_ns(n->env.ctx);

@@ -20,6 +20,7 @@ struct request {
     unsigned type;
     uint32_t gid;  /* of the group that it was given to */
     bool anywhere; /* a read that a follower may serve */
+    bool monitors; /* as its connection */
     bool tried;    /* a read that has been evaluated before (replica/cold_read.h) */
     unsigned released_by;  /* a bit for each stage that has resumed it (write/stage.h) */
     struct parked *parked; /* while it waits at a stage; else NULL */
