@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/survey/snapshot_list.h"
 
+#include <limits.h>
 #include <string.h>
 #include "cluster/base/text/key_text.h"
 #include "cluster/survey/health/age.h"
@@ -8,21 +9,40 @@
 
 #define SECOND_NS UINT64_C(1000000000)
 
-uint64_t snapshots_held_bytes(const struct status_node *nodes, unsigned n)
+static uint64_t held_by(const struct status_groups *groups)
 {
     uint64_t sum = 0;
-    for (unsigned i = 0; i < n; i++)
-        if (nodes[i].reply)
-            sum += status_counter(nodes[i].reply, "history_led_bytes", 0);
-    return sum;
+    for (guint i = 0; i < groups->all->len; i++) {
+        const struct group_view *g = &g_array_index(groups->all, struct group_view, i);
+        if (!g->quorum && status_group_in_use(groups, g->gid))
+            return HELD_UNKNOWN;
+    }
+    for (unsigned i = 0; i < groups->n_nodes; i++)
+        if (groups->nodes[i].reply)
+            sum += status_counter(groups->nodes[i].reply, "history_led_bytes", 0);
+    return groups->all->len > 0 ? sum : HELD_UNKNOWN;
+}
+
+uint64_t snapshots_held_bytes(const struct status_node *nodes, unsigned n)
+{
+    struct status_groups groups;
+    status_groups_make(&groups, nodes, n, UINT_MAX);
+    const uint64_t held = held_by(&groups);
+    status_groups_finish(&groups);
+    return held;
 }
 
 void snapshot_list_make(const struct msg_record_list_reply *records,
-                        const struct status_node *nodes, unsigned n, struct snapshot_list *ret)
+                        const struct status_groups *groups, struct snapshot_list *ret)
 {
     snapshot_catalog_read(records ? records->records : NULL, records ? records->n_records : 0,
                           &ret->catalog);
-    ret->held_bytes = snapshots_held_bytes(nodes, n);
+    ret->held_bytes = held_by(groups);
+}
+
+static bool holds_some(const struct snapshot_list *l)
+{
+    return l->held_bytes > 0 && l->held_bytes != HELD_UNKNOWN;
 }
 
 /* --- text ------------------------------------------------------------------------------------- */
@@ -46,8 +66,9 @@ static void held_text(const struct snapshot_list *l, GString *out)
     size_text(l->held_bytes, size);
     if (n > 0)
         g_string_append_printf(out, "%u snapshot%s %s of removed or overwritten data", n,
-                               n == 1 ? " holds" : "s hold", size);
-    else if (l->held_bytes > 0)
+                               n == 1 ? " holds" : "s hold",
+                               l->held_bytes == HELD_UNKNOWN ? "an unknown amount" : size);
+    else if (holds_some(l))
         g_string_append_printf(out, "no snapshots; %s of removed ones are being freed", size);
     else
         g_string_append(out, "no snapshots");
@@ -63,7 +84,7 @@ static void summary_text(const struct snapshot_list *l, GString *out)
 
 void snapshot_list_summary(const struct snapshot_list *l, GString *out)
 {
-    if (l->catalog.n > 0 || l->held_bytes > 0 || snapshot_schedule_sum(&l->catalog.schedule) > 0)
+    if (l->catalog.n > 0 || holds_some(l) || snapshot_schedule_sum(&l->catalog.schedule) > 0)
         summary_text(l, out);
 }
 
@@ -108,7 +129,7 @@ void snapshot_list_json(const struct snapshot_list *l, const char *key, struct j
 {
     const struct snapshot_catalog *c = &l->catalog;
     json_open(j, key, '{');
-    json_number(j, "held_bytes", l->held_bytes);
+    json_number_or_null(j, "held_bytes", l->held_bytes != HELD_UNKNOWN, l->held_bytes);
     schedule_json(&c->schedule, "schedule", j);
     if (c->failing_since_s > 0)
         json_string(j, "schedule_error", c->failure);
@@ -130,14 +151,14 @@ void health_snapshots(const struct health_view *v, bool disk_is_short, GArray *r
     const struct snapshot_catalog *c = &l->catalog;
     char age[AGE_TEXT_MAX];
 
-    snapshot_list_make(v->records, v->nodes, v->n, l);
+    snapshot_list_make(v->records, v->groups, l);
     held_text(l, held);
     if (c->n > 0 && disk_is_short)
         findings_add(ret, HEALTH_DEGRADED, "snapshots-hold-space", 0,
                      "%s, and removing a file frees no space while a snapshot has it; see "
                      "raftfsctl snapshot usage, and snapshot remove --dry-run NAME",
                      held->str);
-    else if (c->n > 0 || l->held_bytes > 0)
+    else if (c->n > 0 || holds_some(l))
         findings_add(ret, HEALTH_WELL, "snapshots", 0, "%s", held->str);
     if (c->failing_since_s > 0)
         findings_add(ret, HEALTH_DEGRADED, "snapshot-schedule", 0,

@@ -5,16 +5,18 @@
 #include "cluster/base/proto/snapshot.h"
 #include "cluster/survey/health/health.h"
 
+#define HELD_UNKNOWN UINT64_MAX /* only leaders say what is held, and some group has none */
+
 struct snapshot_list {
     struct snapshot_catalog catalog;
-    uint64_t held_bytes; /* of old values, in one replica of each group */
+    uint64_t held_bytes; /* of old values, in one replica of each group; or HELD_UNKNOWN */
 };
 
 /* By what the leaders among these nodes say. */
 uint64_t snapshots_held_bytes(const struct status_node *nodes, unsigned n);
 /* records may be NULL. */
 void snapshot_list_make(const struct msg_record_list_reply *records,
-                        const struct status_node *nodes, unsigned n, struct snapshot_list *ret);
+                        const struct status_groups *groups, struct snapshot_list *ret);
 
 /* One line; nothing if there are neither snapshots, old values nor a schedule. */
 void snapshot_list_summary(const struct snapshot_list *l, GString *out);

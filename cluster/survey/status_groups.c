@@ -259,9 +259,13 @@ void status_groups_text(const struct status_groups *g, GString *out)
         char leader[16] = "-", size[SIZE_TEXT];
         if (v->leader)
             g_snprintf(leader, sizeof(leader), "n%" PRIu32, v->leader);
-        g_string_append_printf(out, "%-6" PRIu32 " %-7s %-*s %6u %8s %10" PRIu64, v->gid, leader,
-                               width, (const char *)members->pdata[i], v->status->shards,
-                               size_text(v->status->bytes, size), v->load);
+        g_string_append_printf(out, "%-6" PRIu32 " %-7s %-*s ", v->gid, leader, width,
+                               (const char *)members->pdata[i]);
+        if (v->silent)
+            g_string_append_printf(out, "%6s %8s %10s", "?", "?", "?");
+        else
+            g_string_append_printf(out, "%6u %8s %10" PRIu64, v->status->shards,
+                                   size_text(v->status->bytes, size), v->load);
         append_note(g, v, out);
         g_string_append_c(out, '\n');
     }

@@ -100,8 +100,8 @@ static void ask_places(struct survey *s, unsigned timeout_ms)
     if (best && !s->leader)
         (void)!members_ask_node(s->client, best->answer->node, timeout_ms, &s->members_guess, &msg);
     if (best)
-        (void)!record_list_ask(s->client, best->answer->node, timeout_ms, &s->places_arena,
-                               &s->records, &msg);
+        s->has_records = record_list_ask(s->client, best->answer->node, timeout_ms,
+                                         &s->places_arena, &s->records, &msg) == 0;
     if (best && client_level(s->client) >= LEVEL_11)
         (void)CLIENT_QUERY(s->client, best->answer->node, timeout_ms, evicted_list,
                            &(struct msg_evicted_list){0}, evicted_list_reply, &s->places_arena,
@@ -118,7 +118,7 @@ static void ask_delegations(struct survey *s, unsigned timeout_ms)
     }
 }
 
-static const struct msg_members_reply *best_members(const struct survey *s)
+const struct msg_members_reply *survey_members(const struct survey *s)
 {
     return s->leader ? &s->members.reply : &s->members_guess.reply;
 }
@@ -182,7 +182,7 @@ static bool is_in_transition(const struct survey *s)
 {
     bool changing = false;
     for (unsigned i = 0; i < s->n; i++)
-        if (!s->nodes[i].reply && is_member(best_members(s), s->nodes[i].node))
+        if (!s->nodes[i].reply && is_member(survey_members(s), s->nodes[i].node))
             return false;
     for (guint i = 0; i < s->groups.all->len; i++) {
         const struct group_view *v = &g_array_index(s->groups.all, struct group_view, i);
@@ -232,7 +232,7 @@ const char *survey_address(const struct survey *s, const struct surveyed *a)
 
 bool survey_has_left(const struct survey *s, uint32_t node)
 {
-    return !is_member(&s->members.reply, node);
+    return !is_member(survey_members(s), node);
 }
 
 int64_t survey_lag(const struct survey *s, const struct surveyed *a)
@@ -307,7 +307,7 @@ void survey_judge(const struct survey *s, GArray *ret)
                             .groups = &s->groups,
                             .level = &level,
                             .now_s = (uint64_t)time(NULL),
-                            .members = best_members(s),
+                            .members = survey_members(s),
                             .records = &s->records,
                             .restoring = is_restoring(s),
                             .detours = &s->detours,

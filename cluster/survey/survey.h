@@ -40,7 +40,8 @@ struct survey {
     struct msg_groups_reply places;
     struct msg_record_list_reply records;  /* empty if nobody lists them */
     struct msg_evicted_list_reply evicted; /* the same */
-    struct arena places_arena;             /* of these three */
+    bool has_records;                      /* somebody has listed them */
+    struct arena places_arena;             /* of places, records and evicted */
     struct status_node nodes[NODES_MAX];
     struct status_groups groups;
     struct delegation_list delegations;
@@ -63,7 +64,9 @@ int64_t survey_lag(const struct survey *s, const struct surveyed *a);
 const char *survey_role(const struct survey *s, const struct surveyed *a);
 /* Where the node has answered; if it has not, where the cluster expects it. Valid as long as `s`. */
 const char *survey_address(const struct survey *s, const struct surveyed *a);
-/* The members say that this node is none of them. */
+/* The members, as the leader or else the most advanced node knows them; empty if no node says. */
+const struct msg_members_reply *survey_members(const struct survey *s);
+/* This node is none of those. */
 bool survey_has_left(const struct survey *s, uint32_t node);
 struct status_level survey_level(const struct survey *s);
 /* Adds what is wrong, and what to do. Also asks the cluster whether it is being restored. */
@@ -72,3 +75,5 @@ void survey_judge(const struct survey *s, GArray *ret_findings);
 /* As `raftfsctl status` shows it. */
 void survey_text(const struct survey *s, GString *out);
 void survey_json(const struct survey *s, struct json *j);
+/* The same without the nodes that have left: a client that runs for long still knows them. */
+void survey_members_json(const struct survey *s, struct json *j);

@@ -54,7 +54,7 @@ static const char *lease_name(unsigned lease)
 }
 
 /* Without a leader this tells how far any node has come. */
-static void json_group(struct json *j, const struct survey *s)
+static void json_group(struct json *j, const struct survey *s, bool members_only)
 {
     struct group_status g = {0};
     for (unsigned i = 0; i < s->n && !s->leader; i++) {
@@ -95,7 +95,8 @@ static void json_group(struct json *j, const struct survey *s)
     json_ids(j, s, "drained_ids", MEMBER_DRAINED);
     json_open(j, "members", '[');
     for (unsigned i = 0; i < s->n; i++)
-        json_member(j, s, &s->seen[i]);
+        if (!members_only || !survey_has_left(s, s->nodes[i].node))
+            json_member(j, s, &s->seen[i]);
     json_close(j, ']');
     json_close(j, '}');
 }
@@ -106,6 +107,7 @@ static void json_node(struct json *j, const struct survey *s, const struct surve
     zone_list_make(&s->members.reply, &s->records, &zones);
     json_open(j, NULL, '{');
     json_place(j, s, a);
+    json_bool(j, "drained", member_roles(survey_members(s), a->answer->node) & MEMBER_DRAINED);
     if (zones_name(&zones, a->answer->node))
         json_string(j, "zone", zones_name(&zones, a->answer->node));
     if (a->answer->error == 0) {
@@ -135,7 +137,7 @@ static void json_owners(struct json *j, const struct survey *s)
     json_number(j, "shards_moving", r->n_pending);
 }
 
-void survey_json(const struct survey *s, struct json *j)
+static void json_all(struct json *j, const struct survey *s, bool members_only)
 {
     json_open(j, NULL, '{');
     json_printf_string(j, "cluster", "%016" PRIx64, client_cluster(s->client));
@@ -148,15 +150,27 @@ void survey_json(const struct survey *s, struct json *j)
     unready_json(&s->groups, j);
     delegation_list_json(&s->delegations, j);
     g_autofree struct snapshot_list *snapshots = g_new(struct snapshot_list, 1);
-    snapshot_list_make(&s->records, s->nodes, s->n, snapshots);
+    snapshot_list_make(&s->records, &s->groups, snapshots);
     snapshot_list_json(snapshots, "catalog", j);
+    json_bool(j, "catalog_known", s->has_records);
     json_open(j, "groups", '[');
-    json_group(j, s);
+    json_group(j, s, members_only);
     status_groups_json(&s->groups, j);
     json_close(j, ']');
     json_open(j, "nodes", '[');
     for (unsigned i = 0; i < s->n; i++)
-        json_node(j, s, &s->seen[i]);
+        if (!members_only || !survey_has_left(s, s->nodes[i].node))
+            json_node(j, s, &s->seen[i]);
     json_close(j, ']');
     json_close(j, '}');
+}
+
+void survey_json(const struct survey *s, struct json *j)
+{
+    json_all(j, s, false);
+}
+
+void survey_members_json(const struct survey *s, struct json *j)
+{
+    json_all(j, s, true);
 }

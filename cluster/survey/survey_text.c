@@ -32,23 +32,27 @@ static void head_text(const struct survey *s, GString *out)
             out, "NO QUORUM: n%u leads in term %" PRIu64 " but reaches only %u of %u voters\n",
             s->leader->answer->node, s->leader->group->term, s->n_up, s->leader->group->n_voters);
     else {
+        unsigned up = 0, n = 0;
+        for (unsigned i = 0; i < s->n; i++) {
+            const bool answers = s->seen[i].answer->error == 0;
+            up += answers;
+            n += answers || !survey_has_left(s, s->nodes[i].node);
+        }
         /* If one of two voters is damaged, the other one remembers all (cluster/raft/repair.c). */
-        unsigned up = 0, lost = s->n == 2 && s->n_suspect == 1 ? 0 : s->n_suspect;
-        for (unsigned i = 0; i < s->n; i++)
-            up += s->seen[i].answer->error == 0;
+        const unsigned lost = n == 2 && s->n_suspect == 1 ? 0 : s->n_suspect;
         if (has_node_that_went_back(s)) {
             g_string_append_printf(
                 out,
                 "NO LEADER: %u of %u nodes answer, but a node that has gone back "
                 "in time does not count; see raftfsctl health\n",
-                up, s->n);
+                up, n);
             return;
         }
-        g_string_append_printf(out, "NO LEADER: %u of %u nodes answer%s\n", up, s->n,
-                               (up - lost) * 2 > s->n
+        g_string_append_printf(out, "NO LEADER: %u of %u nodes answer%s\n", up, n,
+                               (up - lost) * 2 > n
                                    ? "; an election should end this in a few seconds"
                                    : ", a quorum needs more than half");
-        const bool all_answer = up == s->n;
+        const bool all_answer = up == n;
         if (lost > 0)
             g_string_append_printf(
                 out, "%u of them %s damaged and cannot vote before %s repaired; %s\n", s->n_suspect,
@@ -56,7 +60,7 @@ static void head_text(const struct survey *s, GString *out)
                 all_answer
                     ? "check their disks and their logs, for a store that gave read errors is "
                       "tried again; if the damage lasts, see raftfs-troubleshooting(7)"
-                : s->n_suspect * 2 < s->n
+                : s->n_suspect * 2 < n
                     ? "start those that are down"
                     : "start those that are down, with their data directories; if the logs of "
                       "half of the voters or more are damaged, a backup has to be restored");
@@ -206,6 +210,6 @@ void survey_text(const struct survey *s, GString *out)
     status_replicas_text(&s->groups, out);
     delegation_list_text(&s->delegations, out);
     g_autofree struct snapshot_list *snapshots = g_new(struct snapshot_list, 1);
-    snapshot_list_make(&s->records, s->nodes, s->n, snapshots);
+    snapshot_list_make(&s->records, &s->groups, snapshots);
     snapshot_list_summary(snapshots, out);
 }

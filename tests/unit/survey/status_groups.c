@@ -135,7 +135,7 @@ TEST(a_group_of_which_no_replica_answers_is_told_with_its_nodes_and_is_not_well)
     assert_false(status_groups_well(&p.groups));
     status_groups_text(&p.groups, s);
     T_CONTAINS(s->str, "\n2      -       n4 n5 n6 ");
-    T_CONTAINS(s->str, "  NO REPLICA ANSWERS\n");
+    T_CONTAINS(s->str, " ?        ?          ?  NO REPLICA ANSWERS\n");
     status_groups_finish(&p.groups);
 }
 
