@@ -67,7 +67,7 @@ raftfsd = executable('raftfsd', 'cluster/raftfsd/main.c', 'cluster/raftfsd/guest
   'cluster/raftfsd/guest_moves.c', 'cluster/raftfsd/guest_service.c', 'cluster/raftfsd/guest_settle.c', 'cluster/raftfsd/guest_volume.c',
   'cluster/raftfsd/job_service.c', 'cluster/raftfsd/metrics.c', 'cluster/raftfsd/metrics_detours.c', 'cluster/raftfsd/metrics_readiness.c', 'cluster/raftfsd/local_reader.c',
   'cluster/raftfsd/activity_service.c', 'cluster/raftfsd/start_check.c', 'cluster/raftfsd/web_service.c',
-  'cluster/raftfsd/mount_watch.c', 'cluster/raftfsd/quota_report.c',
+  'cluster/raftfsd/mount_watch.c', 'cluster/raftfsd/quota_report.c', 'cluster/raftfsd/volume_view.c',
   include_directories: root, implicit_include_directories: false,
   dependencies: [host_dep, page_dep, setup_dep, node_dep, kv_dep, store_dep, mr_dep, guest_dep, fs_dep, client_dep, version_dep],
   install: true, install_dir: get_option('sbindir'))

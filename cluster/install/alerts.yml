@@ -136,6 +136,28 @@ groups:
           summary: No backup has succeeded within backup-max-age
           description: Run raftfsctl backup, and check the job that schedules it.
 
+  - name: raftfs-quotas
+    rules:
+      # The leader of group 0 reports them, so the instance changes.
+      - alert: RaftfsQuotaNearlyFull
+        expr: >-
+          max by (job, directory) (raftfs_quota_used_bytes / raftfs_quota_limit_bytes) >= 0.9
+          or max by (job, directory) (raftfs_quota_used_files / raftfs_quota_limit_files) >= 0.9
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The quota of {{ $labels.directory }} is {{ $value | humanizePercentage }} full"
+          description: Remove files, or raise the limit. Root sees all quotas in .raftfs/quotas of a mount.
+      - alert: RaftfsUserQuotaNearlyFull
+        expr: >-
+          max by (job, directory) (raftfs_quota_user_max_bytes / raftfs_quota_user_limit_bytes) >= 0.9
+          or max by (job, directory) (raftfs_quota_user_max_files / raftfs_quota_user_limit_files) >= 0.9
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A user has {{ $value | humanizePercentage }} of the limit for each user in {{ $labels.directory }}"
+          description: Root sees who in .raftfs/quotas of a mount.
+
   - name: raftfs-machines
     rules:
       - alert: RaftfsDiskNearlyFull

@@ -16,7 +16,6 @@
 #include "cluster/http/exposition.h"
 #include "cluster/node/member/settings.h"
 #include "cluster/raftfsd/local_reader.h"
-#include "mr/jobs/overview.h"
 #include "mr/service/service.h"
 
 #define FETCHES_MAX 256
@@ -72,6 +71,14 @@ void job_service_lead(struct job_service *s, uint32_t gid, bool leading)
     s->leading = leading;
     pthread_cond_broadcast(&s->changed);
     pthread_mutex_unlock(&s->lock);
+}
+
+bool job_service_leads(struct job_service *s)
+{
+    pthread_mutex_lock(&s->lock);
+    bool leading = s->leading;
+    pthread_mutex_unlock(&s->lock);
+    return leading;
 }
 
 /* --- shuffle --- */
@@ -150,48 +157,6 @@ bool job_service_serve(struct job_service *s, struct net_conn *c, unsigned type,
         answer(f);
     }
     return true;
-}
-
-/* --- overview --- */
-
-struct overview {
-    struct json *json;
-    bool known;
-};
-
-static void write_jobs(void *ctx, struct client *c, struct volume *v)
-{
-    struct overview *o = ctx;
-    o->known = jobs_overview(c, v, o->json);
-}
-
-bool job_service_overview(void *service, struct json *j)
-{
-    struct job_service *s = service;
-    struct overview o = {.json = j};
-    struct mr_figures f;
-    if (mr_service_visit(s->mr, write_jobs, &o))
-        return o.known;
-    json_open(j, NULL, '{');
-    json_open(j, "jobs", '[');
-    json_close(j, ']');
-    json_close(j, '}');
-    mr_service_get_figures(s->mr, &f);
-    return f.no_volume;
-}
-
-void job_service_visit(struct job_service *s,
-                       void (*visit)(void *ctx, struct client *c, struct volume *v), void *ctx)
-{
-    (void)mr_service_visit(s->mr, visit, ctx);
-}
-
-bool job_service_leads(struct job_service *s)
-{
-    pthread_mutex_lock(&s->lock);
-    bool leading = s->leading;
-    pthread_mutex_unlock(&s->lock);
-    return leading;
 }
 
 /* --- metrics --- */

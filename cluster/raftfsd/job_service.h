@@ -7,7 +7,6 @@
  */
 #pragma once
 
-#include "cluster/base/text/json.h"
 #include "cluster/raftfsd/daemon_conf.h"
 #include "cluster/raftfsd/host_uv.h"
 
@@ -29,14 +28,6 @@ bool job_service_serve(struct job_service *s, struct net_conn *c, unsigned type,
                        struct bytes body);
 /* node_env.more_counters: the results of incremental jobs, for cluster/survey/health/health_jobs.h. */
 uint32_t job_service_counters(const struct job_service *s, struct counter *ret, uint32_t max);
-/* Writes an object with the jobs of the cluster, as far as they can be read within some seconds. Any
- * thread but the loop's. False: they could not be read. */
-bool job_service_overview(void *service, struct json *j);
-/* Lends the service's client and volume to another thread than the loop's, unless it has none now. */
-struct client;
-struct volume;
-void job_service_visit(struct job_service *s,
-                       void (*visit)(void *ctx, struct client *c, struct volume *v), void *ctx);
 bool job_service_leads(struct job_service *s); /* this node leads group 0; any thread */
 /* Jobs and tasks for Prometheus (cluster/http/exposition.h). Any thread. */
 void job_service_expose(const struct job_service *s, struct exposition *e);

@@ -13,5 +13,5 @@ NODISCARD int web_service_start(const struct daemon_conf *conf, const char *conf
                                 const struct node *node, struct job_service *jobs,
                                 struct metrics *metrics, struct web_service **ret,
                                 struct errmsg *msg);
-/* Before the job service stops. It may wait for two seconds. NULL is fine. */
+/* Before the job service stops. It may wait for some seconds. NULL is fine. */
 void web_service_stop(struct web_service *p);

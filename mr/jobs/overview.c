@@ -2,147 +2,411 @@
 #include "mr/jobs/overview.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <string.h>
-#include "cluster/base/text/key_text.h"
+#include "cluster/base/clock.h"
 #include "mr/jobs/text.h"
+#include "mr/rules.h"
 #include "mr/stage.h"
 
-#define SHOWN_MAX   50
-#define PATIENCE_MS 2000
+#define PATIENCE_MS  2000
+#define NEWEST_MAX   500   /* older jobs are only counted, unless they are active */
+#define LEARN_MS     1500  /* of one update, for the jobs that are new to it */
+#define WAITING_READ 8     /* records of jobs that do not run, in one update */
+#define AGAIN_MS     30000 /* the list, and each job that is shown, are read again after so long */
+
+/* In the order in which they are shown. */
+enum kind { RUNNING, STUCK, WAITING, FAILED, ENDED, KINDS, UNREAD = KINDS, MISSING };
+static const unsigned shown_max[KINDS] = {
+    [RUNNING] = 24, [STUCK] = 12, [WAITING] = 12, [FAILED] = 12, [ENDED] = 12};
 
 struct seen_job {
-    struct bytes name;
+    fs_ino dir;
+    uint64_t run;
+    uint64_t order;  /* the version of its directory's row, which grows with each submission */
+    uint64_t listed; /* the version of its row among the active jobs, or 0 */
+    char *name;
+    bool changed; /* `listed` has, since its record was read */
+
+    enum kind kind;
+    uint64_t read_ms;
+    struct arena arena; /* of rec */
     struct job_record rec;
-    unsigned maps_done, reduces_done;
-    bool open; /* everybody may read its directory */
+    uint64_t version;
+
+    bool shown;
+    uint64_t counted; /* the version of the record for which the next three hold */
+    unsigned stages, maps_done, reduces_done;
+    bool checked,
+        open; /* open: everybody may read its directory; checked: since the record was read */
 };
 
-/* Those under way first, then by time. */
-static int order(const void *p, const void *q)
+struct jobs_overview {
+    struct client *client;
+    struct state st;
+    GPtrArray *jobs; /* struct seen_job, the newest first */
+    uint64_t bell;   /* its version when they were listed */
+    uint64_t list_again_ms;
+    uint64_t now_ms;
+    bool may_list; /* everybody may list and enter /jobs */
+};
+
+static void job_destroy(void *p)
 {
-    const struct seen_job *a = p, *b = q;
-    int ended = job_ended(a->rec.state) - job_ended(b->rec.state);
-    return ended ? ended
-                 : (a->rec.submitted_ns < b->rec.submitted_ns) -
-                       (a->rec.submitted_ns > b->rec.submitted_ns);
+    struct seen_job *job = p;
+    arena_finish(&job->arena);
+    g_free(job->name);
+    g_free(job);
 }
 
-/* May everybody reach what is in /jobs? */
-static int look_at_way(struct volume *v, bool *ret)
+struct jobs_overview *jobs_overview_create(struct client *c)
+{
+    struct jobs_overview *o = g_new0(struct jobs_overview, 1);
+    o->client = c;
+    o->jobs = g_ptr_array_new_with_free_func(job_destroy);
+    return o;
+}
+
+void jobs_overview_destroy(struct jobs_overview *o)
+{
+    if (!o)
+        return;
+    g_ptr_array_unref(o->jobs);
+    g_free(o);
+}
+
+/* --- which jobs there are --------------------------------------------------------------------- */
+
+static int newest_first(const void *p, const void *q)
+{
+    const struct seen_job *a = *(void *const *)p, *b = *(void *const *)q;
+    return (a->order < b->order) - (a->order > b->order);
+}
+
+static void merge_dirs(struct jobs_overview *o, const struct state_pair *dirs, size_t n)
+{
+    g_autoptr(GHashTable) known = g_hash_table_new_full(ino_hash, g_int64_equal, NULL, job_destroy);
+    while (o->jobs->len > 0) {
+        struct seen_job *job = g_ptr_array_steal_index(o->jobs, o->jobs->len - 1);
+        g_hash_table_replace(known, &job->dir, job);
+    }
+    for (const struct state_pair *d = dirs; d < dirs + n; d++) {
+        void *job = NULL;
+        if (d->key.n != KEY_REGISTRY_HEAD + sizeof(fs_ino) || d->value.n <= sizeof(uint64_t))
+            continue;
+        const fs_ino dir = get_be64(d->key.p + KEY_REGISTRY_HEAD);
+        if (!g_hash_table_steal_extended(known, &dir, NULL, &job)) {
+            const struct bytes name = bytes_of(d->value.p + 8, d->value.n - 8);
+            const struct seen_job fresh = {.dir = dir,
+                                           .run = get_le64(d->value.p),
+                                           .order = d->version,
+                                           .name = g_strndup((const char *)name.p, name.n),
+                                           .kind = UNREAD};
+            job = g_memdup2(&fresh, sizeof(fresh));
+        }
+        g_ptr_array_add(o->jobs, job);
+    }
+    g_ptr_array_sort(o->jobs, newest_first);
+}
+
+static void mark_active(struct jobs_overview *o, struct state_pair *active, size_t n)
+{
+    g_autoptr(GHashTable) rows = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    for (struct state_pair *a = active; a < active + n; a++)
+        g_hash_table_insert(
+            rows,
+            g_strndup((const char *)a->key.p + KEY_REGISTRY_HEAD, a->key.n - KEY_REGISTRY_HEAD), a);
+    for (guint i = 0; i < o->jobs->len; i++) {
+        struct seen_job *job = o->jobs->pdata[i];
+        const struct state_pair *row = g_hash_table_lookup(rows, job->name);
+        const uint64_t listed = row ? row->version : 0;
+        job->changed |= listed != job->listed;
+        job->listed = listed;
+    }
+}
+
+/* Each submission rings the bell, but no removal does. */
+static int list_dirs(struct jobs_overview *o, struct arena *a)
+{
+    struct state_pair *dirs;
+    struct bytes lo, hi, value;
+    uint64_t bell;
+    size_t n;
+    int rc = state_get(&o->st, a, key_bell(a), &value, &bell);
+    if (rc < 0 || (bell == o->bell && o->now_ms < o->list_again_ms))
+        return rc;
+    key_registry_range(a, 'd', &lo, &hi);
+    rc = state_scan(&o->st, a, lo, hi, &dirs, &n);
+    if (rc < 0)
+        return rc;
+    merge_dirs(o, dirs, n);
+    o->bell = bell;
+    o->list_again_ms = o->now_ms + AGAIN_MS;
+    return 0;
+}
+
+static int list_jobs(struct jobs_overview *o)
+{
+    struct arena a CLEANUP(arena_finish) = {0};
+    struct state_pair *active;
+    struct bytes lo, hi;
+    size_t n;
+    int rc = list_dirs(o, &a);
+    if (rc < 0 || o->jobs->len == 0)
+        return rc;
+    key_registry_range(&a, 'l', &lo, &hi);
+    rc = state_scan(&o->st, &a, lo, hi, &active, &n);
+    if (rc == 0)
+        mark_active(o, active, n);
+    return rc;
+}
+
+/* --- their records ---------------------------------------------------------------------------- */
+
+static enum kind kind_of(const struct job_record *r)
+{
+    if (job_ended(r->state))
+        return r->state == JOB_FAILED ? FAILED : ENDED;
+    if (r->state == JOB_QUEUED && r->ended_ns) /* an incremental job between its updates */
+        return r->error.n ? STUCK : WAITING;
+    return job_has_begun(r) ? RUNNING : WAITING;
+}
+
+static bool has_ended(const struct seen_job *job)
+{
+    return job->kind == FAILED || job->kind == ENDED;
+}
+
+static void forget_record(struct seen_job *job)
+{
+    arena_finish(&job->arena);
+    job->rec = (struct job_record){0};
+    job->kind = UNREAD;
+}
+
+/* A record may be missing for a moment, because the directory is made first. */
+static int read_record(struct jobs_overview *o, struct seen_job *job)
+{
+    struct arena a CLEANUP(arena_finish) = {0};
+    struct job_record rec = {0};
+    uint64_t version = 0;
+    const int rc = state_job(&o->st, &a, bytes_str(job->name), &rec, &version);
+    const bool unreadable =
+        rc == -ERR_FORMAT || rc == -ERR_CORRUPT; /* perhaps of a newer release */
+    if (rc < 0 && rc != -ERR_NOT_FOUND && !unreadable)
+        return rc;
+    forget_record(job);
+    job->arena = a;
+    a = (struct arena){0};
+    job->rec = rec;
+    job->version = version;
+    job->kind = rc == 0 && run_of(rec.epoch) == job->run ? kind_of(&rec) : MISSING;
+    job->read_ms = o->now_ms;
+    job->changed = job->checked = false;
+    return 0;
+}
+
+static bool is_due(const struct jobs_overview *o, const struct seen_job *job)
+{
+    return job->shown && (job->kind == RUNNING || o->now_ms - job->read_ms >= AGAIN_MS);
+}
+
+static int read_due(struct jobs_overview *o)
+{
+    const uint64_t until_ms = clock_mono_ms() + LEARN_MS;
+    int rc = 0;
+    for (guint i = 0; i < o->jobs->len && rc == 0; i++) {
+        struct seen_job *job = o->jobs->pdata[i];
+        const bool is_new = job->changed || (job->kind == UNREAD && i < NEWEST_MAX);
+        if (is_due(o, job) || (is_new && clock_mono_ms() < until_ms))
+            rc = read_record(o, job);
+    }
+    return rc;
+}
+
+/* Reads again the job, among those that have ended or the others, whose record is the oldest. One that has ended
+ * may have been resumed and ended again between two updates. */
+static int read_oldest(struct jobs_overview *o, bool ended)
+{
+    struct seen_job *oldest = NULL;
+    for (guint i = 0; i < o->jobs->len; i++) {
+        struct seen_job *job = o->jobs->pdata[i];
+        if (job->kind != UNREAD && has_ended(job) == ended &&
+            job->read_ms < (oldest ? oldest->read_ms : o->now_ms))
+            oldest = job;
+    }
+    return oldest ? read_record(o, oldest) : 0;
+}
+
+/* --- those that are shown --------------------------------------------------------------------- */
+
+/* An ACL can deny what the mode allows. */
+static bool grants_all(const struct volume_attr *dir, uint32_t permissions)
+{
+    const uint32_t wanted = permissions << 3 | permissions;
+    return (dir->mode & wanted) == wanted && !dir->has_acl;
+}
+
+static int error_of(int no)
+{
+    return no == -ETIMEDOUT || no == -EINTR ? -ERR_TIMEOUT : 0;
+}
+
+static int check_way(struct jobs_overview *o, struct volume *v)
 {
     struct volume_attr root, jobs;
     int no = volume_getattr(v, FS_ROOT, &root);
     if (no == 0)
         no = volume_lookup(v, FS_ROOT, "jobs", &jobs);
-    *ret = no == 0 && (root.mode & jobs.mode & 0001);
-    return no == -ETIMEDOUT ? -ERR_TIMEOUT : 0;
+    o->may_list = no == 0 && grants_all(&root, S_IXOTH) && grants_all(&jobs, S_IROTH | S_IXOTH);
+    return error_of(no);
 }
 
-static int look_at_dir(struct volume *v, struct seen_job *job)
+static int check_dir(struct volume *v, struct seen_job *job)
 {
-    struct volume_attr attr;
-    int no = volume_getattr(v, job->rec.dir, &attr);
-    job->open = no == 0 && (attr.mode & 0005) == 0005;
-    return no == -ETIMEDOUT ? -ERR_TIMEOUT : 0;
+    struct volume_attr dir;
+    const int no = volume_getattr(v, job->dir, &dir);
+    job->open = no == 0 && grants_all(&dir, S_IROTH | S_IXOTH);
+    job->checked = error_of(no) == 0;
+    return error_of(no);
 }
 
-/* Finds the jobs by their directories. One of an earlier run has the epoch of that. */
-static int find(struct state *st, struct volume *v, struct arena *a, GArray *ret)
+static unsigned stages_of(const struct job_record *r)
 {
-    bool open;
-    struct bytes lo, hi;
-    struct state_pair *dirs;
-    size_t n = 0;
-    key_registry_range(a, 'd', &lo, &hi);
-    int rc = look_at_way(v, &open);
-    if (rc == 0)
-        rc = state_scan(st, a, lo, hi, &dirs, &n);
-    for (size_t i = 0; i < n && rc == 0; i++) {
-        struct seen_job job = {0};
-        uint64_t version;
-        if (dirs[i].value.n < 9)
-            continue;
-        job.name = bytes_of(dirs[i].value.p + 8, dirs[i].value.n - 8);
-        rc = state_job(st, a, job.name, &job.rec, &version);
-        bool unreadable = rc == -ERR_FORMAT || rc == -ERR_CORRUPT; /* perhaps of a newer release */
-        if (rc == -ERR_NOT_FOUND || unreadable ||
-            (rc == 0 && run_of(job.rec.epoch) != get_le64(dirs[i].value.p))) {
-            rc = 0;
-            continue;
+    struct spec *spec CLEANUP(spec_destroy) = NULL;
+    return job_is_placeholder(r) || job_parse_stage(r, stage_of(r->epoch), &spec, NULL) < 0
+               ? stage_of(r->epoch) + 1
+               : spec->stages;
+}
+
+/* The records of the tasks are missing while a stage is being planned, and after the job's removal. */
+static int count_tasks(struct jobs_overview *o, struct seen_job *job)
+{
+    struct arena a CLEANUP(arena_finish) = {0};
+    const struct job_record *r = &job->rec;
+    const bool all_done = r->state == JOB_COMMITTING || r->state == JOB_DONE;
+    struct state_task *maps, *reduces;
+    job->maps_done = all_done ? r->maps : 0;
+    job->reduces_done = all_done ? r->reduces : 0;
+    if (!all_done && r->state != JOB_QUEUED && r->maps + r->reduces > 0) {
+        const int rc = state_tasks(&o->st, &a, bytes_str(job->name), r, &maps, &reduces);
+        if (rc == -ERR_TIMEOUT || rc == -ERR_CANCELED)
+            return rc;
+        if (rc == 0) {
+            job->maps_done = text_progress_of(maps, r->maps, NULL, 0).done;
+            job->reduces_done = text_progress_of(reduces, r->reduces, NULL, 0).done;
         }
-        if (rc == 0 && open)
-            rc = look_at_dir(v, &job);
-        if (rc == 0)
-            g_array_append_val(ret, job);
+    }
+    if (job->counted != job->version)
+        job->stages = stages_of(r);
+    job->counted = job->version;
+    return 0;
+}
+
+static int choose_shown(struct jobs_overview *o, struct volume *v)
+{
+    unsigned shown[KINDS] = {0};
+    int rc = 0;
+    for (guint i = 0; i < o->jobs->len && rc == 0; i++) {
+        struct seen_job *job = o->jobs->pdata[i];
+        job->shown = job->kind < KINDS && shown[job->kind]++ < shown_max[job->kind];
+        job->checked &= job->shown;
+        if (i >= NEWEST_MAX && !job->shown && has_ended(job))
+            forget_record(job);
+        if (job->shown && (job->kind == RUNNING || job->counted != job->version))
+            rc = count_tasks(o, job);
+        if (rc == 0 && job->shown && job->rec.error.n > 0 && !job->checked)
+            rc = check_dir(v, job);
     }
     return rc;
 }
 
-static void count_tasks(struct state *st, struct arena *a, struct seen_job *job)
+int jobs_overview_update(struct jobs_overview *o, struct volume *v, uint64_t now_ms)
 {
-    const struct job_record *r = &job->rec;
-    struct state_task *maps, *reduces;
-    if (r->state == JOB_COMMITTING || r->state == JOB_DONE) { /* its records need not be read */
-        job->maps_done = r->maps;
-        job->reduces_done = r->reduces;
-    } else if (r->maps + r->reduces > 0 && state_tasks(st, a, job->name, r, &maps, &reduces) == 0) {
-        job->maps_done = text_progress_of(maps, r->maps, NULL, 0).done;
-        job->reduces_done = text_progress_of(reduces, r->reduces, NULL, 0).done;
-    }
+    o->now_ms = now_ms;
+    int rc = state_init(&o->st, o->client, volume_cancel());
+    o->st.patience_ms = PATIENCE_MS;
+    if (rc == 0)
+        rc = list_jobs(o);
+    if (rc < 0 || o->jobs->len == 0)
+        return rc;
+    rc = check_way(o, v);
+    if (rc == 0)
+        rc = read_due(o);
+    for (unsigned i = 0; i < WAITING_READ && rc == 0; i++)
+        rc = read_oldest(o, false);
+    if (rc == 0)
+        rc = read_oldest(o, true);
+    return rc < 0 ? rc : choose_shown(o, v);
 }
 
-static void time_of(struct json *j, const char *key, uint64_t ns)
+/* --- JSON ------------------------------------------------------------------------------------- */
+
+static void write_time(struct json *j, const char *key, uint64_t ns)
 {
-    g_autoptr(GString) text = g_string_new(NULL);
-    if (ns == 0)
-        return;
-    append_time(text, ns);
-    json_string(j, key, text->str);
+    json_number_or_null(j, key, ns > 0, ns / 1000000);
 }
 
-static void write_job(struct json *j, const struct seen_job *job)
+static void write_job(const struct jobs_overview *o, const struct seen_job *job, struct json *j)
 {
     const struct job_record *r = &job->rec;
     json_open(j, NULL, '{');
-    json_bytes(j, "name", job->name);
+    json_printf_string(j, "id", "%" PRIu64, job->dir);
+    if (o->may_list)
+        json_bytes(j, "name", bytes_str(job->name));
     json_number(j, "uid", r->uid);
     json_string(j, "state", text_state(r));
+    json_bool(j, "refused", job_is_placeholder(r));
+    json_number(j, "age_ms", o->now_ms - job->read_ms);
     json_number(j, "stage", stage_of(r->epoch) + 1);
-    json_number(j, "maps", r->maps);
-    json_number(j, "maps_done", job->maps_done);
-    json_number(j, "reduces", r->reduces);
-    json_number(j, "reduces_done", job->reduces_done);
-    time_of(j, "submitted", r->submitted_ns);
-    time_of(j, "started", r->started_ns);
-    time_of(j, "ended", job_ended(r->state) ? r->ended_ns : 0);
-    if (job->open && r->error.n > 0)
+    json_number(j, "stages", job->stages);
+    json_number(j, "tasks", (uint64_t)r->maps + r->reduces);
+    json_number(j, "tasks_done", (uint64_t)job->maps_done + job->reduces_done);
+    write_time(j, "submitted_ms", r->submitted_ns);
+    write_time(j, "started_ms", r->started_ns);
+    write_time(j, "ended_ms", r->ended_ns);
+    json_bool(j, "has_error", r->error.n > 0);
+    if (o->may_list && job->checked && job->open && r->error.n > 0)
         json_bytes(j, "error", r->error);
     json_close(j, '}');
 }
 
-bool jobs_overview(struct client *c, struct volume *v, struct json *j)
+static void write_states(const struct jobs_overview *o, struct json *j)
 {
-    struct arena a CLEANUP(arena_finish) = {0};
-    struct state st;
-    struct client_cancel never = {.fd = -1};
-    g_autoptr(GArray) jobs = g_array_new(FALSE, FALSE, sizeof(struct seen_job));
-    volume_thread_cancel(&never); /* patience counts only with one */
-    (void)volume_thread_patience(PATIENCE_MS);
-    int rc = state_init(&st, c, NULL);
-    st.patience_ms = PATIENCE_MS;
-    if (rc == 0)
-        rc = find(&st, v, &a, jobs);
-    (void)volume_thread_patience(0);
-    volume_thread_cancel(NULL);
-    g_array_sort(jobs, order);
-    json_open(j, NULL, '{');
-    json_open(j, "jobs", '[');
-    for (guint i = 0; i < MIN(jobs->len, SHOWN_MAX) && rc == 0; i++) {
-        struct seen_job *job = &g_array_index(jobs, struct seen_job, i);
-        count_tasks(&st, &a, job);
-        write_job(j, job);
+    static const char *const states[] = {"running", "committing", "submitted", "queued",
+                                         "kept",    "failed",     "killed",    "done"};
+    json_open(j, "states", '{');
+    for (size_t s = 0; s < ARRAY_LEN(states); s++) {
+        uint64_t n = 0;
+        for (guint i = 0; i < o->jobs->len; i++) {
+            const struct seen_job *job = o->jobs->pdata[i];
+            n += job->kind < KINDS && strcmp(text_state(&job->rec), states[s]) == 0;
+        }
+        json_number(j, states[s], n);
     }
+    json_close(j, '}');
+}
+
+void jobs_overview_json(const struct jobs_overview *o, struct json *j)
+{
+    uint64_t count = 0;
+    bool complete = true; /* all active jobs were read */
+    for (guint i = 0; i < o->jobs->len; i++) {
+        const struct seen_job *job = o->jobs->pdata[i];
+        count += job->kind != MISSING;
+        complete &= !job->changed;
+    }
+    json_open(j, NULL, '{');
+    json_number(j, "count", count);
+    json_bool(j, "complete", complete);
+    write_states(o, j);
+    json_open(j, "jobs", '[');
+    for (enum kind k = RUNNING; k < KINDS; k++)
+        for (guint i = 0; i < o->jobs->len; i++) {
+            const struct seen_job *job = o->jobs->pdata[i];
+            if (job->shown && job->kind == k)
+                write_job(o, job, j);
+        }
     json_close(j, ']');
     json_close(j, '}');
-    return rc == 0;
 }

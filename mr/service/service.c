@@ -127,8 +127,7 @@ void mr_service_get_figures(const struct mr_service *s, struct mr_figures *ret)
     *ret = (struct mr_figures){.slots = service_slots(s),
                                .running = s->n_running,
                                .started = s->n_started,
-                               .jobs = s->n_jobs,
-                               .no_volume = s->no_volume};
+                               .jobs = s->n_jobs};
 }
 
 void mr_service_stop(struct mr_service *s)

@@ -67,17 +67,12 @@ NODISCARD int mr_service_start(struct mr_service *s, struct errmsg *msg);
 void mr_service_lead(struct mr_service *s, bool leading);
 /* Answers a shuffle FETCH: the body of a FETCH_REPLY into reply. Any thread; reads a file. */
 void mr_service_fetch(struct mr_service *s, const struct msg_fetch *m, struct enc *reply);
-/* Calls `visit` with the service's client and volume, on this thread. False: it has no session with
- * the cluster now. */
-bool mr_service_visit(struct mr_service *s,
-                      void (*visit)(void *ctx, struct client *c, struct volume *v), void *ctx);
 /* For monitoring: any thread, at any time, and nobody waits. */
 struct mr_figures {
     unsigned slots;   /* attempts at once */
     unsigned running; /* attempts, here */
     uint64_t started; /* the same, since the service was made */
     unsigned jobs;    /* that are not over, in the cluster; 0 if no coordinator runs here */
-    bool no_volume;   /* the cluster has no file system yet, and so no jobs */
 };
 void mr_service_get_figures(const struct mr_service *s, struct mr_figures *ret);
 /* Whether this node can confine commands, as its start has found out. */

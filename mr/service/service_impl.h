@@ -31,7 +31,6 @@ struct mr_service {
     pthread_mutex_t lock;
     struct door *door; /* under lock; NULL or lost: to be opened */
     struct door *waiting;   /* under lock; connected, while there is no volume to open; or NULL */
-    _Atomic bool no_volume; /* as the last attempt found */
     _Atomic bool stopping;
     struct worker *worker;
     struct confiner *confiner; /* the worker's */

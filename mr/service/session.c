@@ -56,8 +56,7 @@ static int door_open(struct mr_service *s, struct door **ret, struct errmsg *msg
     struct volume_options vo = {
         .client = d->client, .near = s->o.near, .existing = true, .no_marks = true};
     int no = volume_open(&vo, &d->volume, msg);
-    s->no_volume = no == -ENOENT || no == -EBUSY;
-    if (s->no_volume) {
+    if (no == -ENOENT || no == -EBUSY) {
         s->waiting = d;
         return -ERR_CANCELED;
     }
@@ -104,20 +103,4 @@ void door_failed(struct door *d, int error)
 {
     if (error == -ERR_NO_SESSION)
         d->lost = true;
-}
-
-bool mr_service_visit(struct mr_service *s,
-                      void (*visit)(void *ctx, struct client *c, struct volume *v), void *ctx)
-{
-    struct door *d CLEANUP(door_leave) = NULL;
-    if (pthread_mutex_trylock(&s->lock) != 0) /* a session is being opened */
-        return false;
-    if (s->door && !s->door->lost) {
-        d = s->door;
-        d->refs++;
-    }
-    pthread_mutex_unlock(&s->lock);
-    if (d)
-        visit(ctx, d->client, d->volume);
-    return d != NULL;
 }

@@ -39,7 +39,7 @@ foreach path : [
     'glob', 'schema',
     'base/cgroup',
     'task/builtin/builtins', 'task/process/native',
-    'jobs/job_limit', 'jobs/messages', 'jobs/own_group', 'jobs/prune', 'jobs/submit',
+    'jobs/job_limit', 'jobs/messages', 'jobs/overview', 'jobs/own_group', 'jobs/prune', 'jobs/submit',
     'service/drained', 'service/engine', 'service/headers', 'service/job', 'service/rights', 'service/service',
     'service/private_input', 'service/read_once',
     'service/feed_files', 'service/saved_text', 'service/left_out', 'service/stop', 'service/table_rows', 'service/whole_results',

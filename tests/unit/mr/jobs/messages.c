@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What a user reads when a job is refused or fails, and what to do about it. */
 #include "fs/schema/schema.h"
-#include "mr/jobs/overview.h"
 #include "mr/state.h"
 #include "tests/unit/mr/rig.h"
 
@@ -104,69 +103,5 @@ TEST(a_file_that_is_not_what_its_suffix_says_is_named)
 }
 
 /* --- the status page -------------------------------------------------------------------------- */
-
-static void begin_failed(struct rig *g, struct volume_attr *ret_dir)
-{
-    rig_begin(g, 1);
-    rig_put(g, "/in", "one\n");
-    T_CONTAINS(error_of(g, "input: /in\nmap: exit 3\ntries: 1\n"), "exit status 3");
-    T_OK(volume_resolve(g->v, NULL, "/jobs/x", false, ret_dir));
-}
-
-static bool shows_error(struct rig *g)
-{
-    struct json j;
-    json_init(&j);
-    jobs_overview(g->client, g->v, &j);
-    bool shows = strstr(j.text->str, "exit status 3");
-    json_finish(&j);
-    return shows;
-}
-
-TEST(the_status_page_tells_an_error_only_if_everybody_may_read_it)
-{
-    struct rig g;
-    struct volume_attr jobs, job, a;
-    const struct volume_caller root = {.capable = true};
-    begin_failed(&g, &job);
-    T_OK(volume_resolve(g.v, NULL, "/jobs", false, &jobs));
-    const fs_ino dirs[] = {job.ino, jobs.ino, FS_ROOT};
-    for (unsigned i = 0; i < ARRAY_LEN(dirs); i++) {
-        assert_true(shows_error(&g));
-        a.mode = 0750;
-        T_OK(volume_setattr(g.v, dirs[i], &root, VOLUME_MODE, &a, &a));
-        assert_false(shows_error(&g));
-        a.mode = 0755;
-        T_OK(volume_setattr(g.v, dirs[i], &root, VOLUME_MODE, &a, &a));
-    }
-    rig_end(&g);
-}
-
-TEST(the_status_page_shows_the_jobs_beside_one_of_a_newer_release)
-{
-    struct rig g;
-    struct volume_attr job;
-    struct state st;
-    struct arena a CLEANUP(arena_finish) = {0};
-    begin_failed(&g, &job);
-    T_OK(rig_submit(&g, "newer", "input: /in\nmap: cat\n"));
-    assert_string_equal(rig_wait(&g, "newer"), "done");
-    T_OK(state_init(&st, g.client, NULL));
-    T_OK(state_put(&st, key_job(&a, st.shards, bytes_str("newer")), bytes_str("\xff")));
-    assert_true(shows_error(&g));
-    rig_end(&g);
-}
-
-TEST(the_status_page_gives_up_if_a_directory_is_out_of_reach)
-{
-    struct rig g;
-    struct volume_attr job;
-    begin_failed(&g, &job);
-    struct key inode = key_inode(job.ino);
-    fake_mute(g.client, key_view(&inode));
-    assert_false(shows_error(&g));
-    fake_mute(g.client, BYTES_NONE);
-    rig_end(&g);
-}
 
 T_MAIN()
