@@ -7,7 +7,7 @@ export const place = id => document.getElementById(id);
 
 // Control characters would hide text, or reverse what follows them.
 const escaped = text => text.replace(/(?![\t\n])[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu,
-                                     c => `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`);
+                                     c => `<U+${c.charCodeAt(0).toString(16).toUpperCase().padStart(4, "0")}>`);
 
 // children: elements, strings, and nulls, which are left out.
 export function el(tag, className, ...children) {

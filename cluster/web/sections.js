@@ -36,7 +36,8 @@ const PROBLEMS = new Set(["heal-blocked", "heal-paused", "no-space-to-heal", "ba
 // `urgent`: although the cluster is well, the headline must not say that all is.
 function fromHealth(f) {
     const urgent = f.result === "failed" || f.result === "damaged" || PROBLEMS.has(f.kind);
-    const reports = f.health === "well" && REPORTS.has(f.kind) && !urgent && f.result !== "incomplete";
+    const flawed = urgent || f.result === "incomplete" || f.text.includes("with a warning");
+    const reports = f.health === "well" && REPORTS.has(f.kind) && !flawed;
     const className = f.health === "not serving" ? "down" : reports ? "dim" : "degraded";
     return {kind: f.kind, node: f.node, text: f.text, className, urgent};
 }

@@ -51,8 +51,8 @@ function headline() {
     const at = ms => timeOfDay(ms, now_ms + since);
     if (trouble)
         return {className: "down", text: `${name} does not answer`, old: true,
-                age: `(${trouble}) The state of the cluster is not known. ` +
-                     `The last answer came at ${at(now_ms)}, ${duration(since / 1000)} ago.`};
+                age: `The last answer came at ${at(now_ms)}, ${duration(since / 1000)} ago (${trouble}). ` +
+                     "The state of the cluster is not known."};
     if (since + status.age_ms > OLD_MS + allowance())
         return {className: "degraded", text: "Not up to date", old: true,
                 age: `The figures of ${name} are from ${at(now_ms - status.age_ms)}, ` +

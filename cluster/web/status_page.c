@@ -169,7 +169,8 @@ static void read_survey(struct page *p, uint64_t began_ms)
     pthread_mutex_unlock(&p->lock);
 }
 
-/* After a failure the last document stays, and ages. It goes when nobody watches: it may become private. */
+/* After a failure the last document stays, and ages. It goes in an outage, and when nobody watches, for it may
+ * become private. */
 static void read_part(struct part *part, bool watched, uint64_t began_ms)
 {
     struct page *p = part->page;
@@ -178,7 +179,7 @@ static void read_part(struct part *part, bool watched, uint64_t began_ms)
     begin_document(&j);
     const bool known = part->reader.read(part->reader.ctx, &visit, &j);
     pthread_mutex_lock(&p->lock);
-    if (known || !watched)
+    if (known || !page_visit_is_wanted(&visit))
         show(&p->shown[part->document], known ? &j : NULL, began_ms);
     pthread_mutex_unlock(&p->lock);
     json_finish(&j);

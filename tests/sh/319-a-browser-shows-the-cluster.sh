@@ -9,6 +9,7 @@ need_own_network
 need_fuse
 for tool in certutil pk12util openssl curl; do command -v $tool >/dev/null || skip "no $tool"; done
 
+tmpfs_mount cluster 1g
 raftfsctl init "$T/cluster" --nodes 1 --groups 1 --port "$(free_port)" >init.log || fail "raftfsctl init"
 port=$(free_port)
 printf 'http 0.0.0.0:%s\njob-slots 2\n' "$port" >>cluster/n1.conf
@@ -66,7 +67,7 @@ submit stuck 'input: /feed\nmap: grep good || exit 3\nmode: keep\nevery: 1s\ntri
 ends_as fresh kept
 ends_as stuck kept
 echo bad >kv/feed
-submit staged 'input: /numbers\nmap: cat\nthen:\nmap: sleep 600\n'
+submit staged 'input: /numbers\nmap: cat\nthen:\nmap: tail -f /dev/null\n'
 submit patient 'input: /numbers\nmap: cat\nafter: staged\n'
 shows jobs 'staged running stage 2 of 2, 0 of 1 task done, uid 0 started .* ago'
 shows jobs 'stuck kept, update failed .*exit status 3'
@@ -84,7 +85,7 @@ shows jobs 'shy failed .* /jobs/shy/error'
 say "what a user wrote is text"
 shows jobs 'broken failed .*<script>document.title=1</script>'
 shows snapshots '<i>monday manual'
-shows quotas '/a\\u202eb 0 % 0 B of 2 GB'
+shows quotas '/a<U\+202E>b 0 % 0 B of 2 GB'
 
 say "the mounts and the quotas"
 shows figures ' 3 mounts'
@@ -111,6 +112,7 @@ for document in page.json jobs.json mounts.json quotas.json metrics; do
 done
 
 say "nothing is wider than a telephone"
+devtools Emulation.setDeviceMetricsOverride '{"width": 1200, "height": 800, "deviceScaleFactor": 1, "mobile": false}'
 picture wide
 devtools Emulation.setDeviceMetricsOverride '{"width": 360, "height": 800, "deviceScaleFactor": 1, "mobile": false}'
 picture narrow
@@ -130,6 +132,14 @@ same "$(page 'String(getSelection())')" 'grep ^error /jobs/*/status' "the select
 say "a backup that has failed is no good news"
 shows findings 'the last backup failed'
 same "$(page '[...document.querySelectorAll("#findings li")].find(e => e.innerText.includes("backup")).className')" degraded "its look"
+
+say "a disk that takes no writes is full, although the node's reserve is free"
+fallocate -l $(($(df -m --output=avail cluster | tail -n 1) - 90))M cluster/padding || fail "fallocate"
+shows findings 'n1: its disk is full'
+shows figures ' 0 B left for data'
+shows nodes 'its disk of 1.1 GB is full'
+rm cluster/padding
+shows nodes 'left for data'
 
 say "a certificate that is revoked meanwhile is named as the cause"
 ctl cert revoke viewer >/dev/null 2>&1 || fail "cert revoke"

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: cluster/install
 # Prometheus evaluates the alert rules on what real nodes serve: none fires for a healthy cluster, the right ones for a
-# node that is down and a backup that is overdue. It can parse the dashboard's queries, too.
+# quota that is nearly full, a node that is down and a backup that is overdue. It can parse the dashboard's queries, too.
 . "$(dirname "$0")/lib.sh"
 command -v curl >/dev/null || skip "no curl"
 command -v promtool >/dev/null || skip "no promtool (Debian's package prometheus)"
@@ -32,6 +32,12 @@ fire() { # ALERT...: these and no others
 }
 
 wait_for 30 fire || { cat promtool.log; fail "a healthy cluster"; }
+cluster_mount kv && mkdir kv/project kv/home || fail "mount"
+wait_for 20 setfattr -n raftfs.quota.bytes -v 10M kv/project && setfattr -n raftfs.quota.user-files -v 2 kv/home || fail "setfattr"
+truncate -s 9500K kv/project/file && touch kv/home/file || fail "fill the quotas"
+wait_for 40 fire RaftfsQuotaNearlyFull RaftfsUserQuotaNearlyFull || { cat promtool.log; fail "quotas that are nearly full"; }
+rm kv/project/file kv/home/file || fail "rm"
+wait_for 40 fire && unmount "$T/kv" || { cat promtool.log; fail "quotas with room"; }
 node_kill 3
 wait_for 30 fire RaftfsNoSpareReplica RaftfsReplicaNotCounting || { cat promtool.log; fail "a node that is down"; }
 echo "backup-max-age 1d" >>cluster/n3.conf

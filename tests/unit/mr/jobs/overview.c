@@ -27,7 +27,8 @@ static void begin(struct viewer *w)
     rig_begin(&w->rig, 1);
     rig_put(&w->rig, "/in", "one\n");
     w->client = fake_client_create(w->rig.cluster);
-    T_OK(volume_open(&(struct volume_options){.client = w->client, .read_only = true}, &w->v, &msg));
+    T_OK(
+        volume_open(&(struct volume_options){.client = w->client, .read_only = true}, &w->v, &msg));
     w->overview = jobs_overview_create(w->client);
     json_init(&w->json);
 }
