@@ -66,6 +66,7 @@ allow() { # FOLDER: sets $allowed
     while IFS=': ' read -r file _ included; do
         case $file in fs/fuse/server.c | fs/fuse/server_backup.c | fs/fuse/server_volume.c | cluster/raftfsd/main.c | cluster/raftfsd/activity_service.c | cluster/raftfsd/guest_* | cluster/raftfsd/job_service.* | cluster/raftfsd/quota_report.c | cluster/raftfsd/start_check.c | cluster/raftfsd/volume_view.c) continue ;; esac # they wire things together
         [ "$file:$included" != cluster/ctl/cmd_restore.c:fs/salvage/salvage.h ] || continue # so does this
+        [ "$file:$included" != cluster/ctl/backup_place.c:fs/schema/schema.h ] || continue
         [ "$file:$included" != cluster/ctl/lost_files.c:fs/salvage/damaged_files.h ] || continue
         case $file:$included in cluster/ctl/cmd_cert.c:fs/salvage/path_inodes.h | cluster/ctl/cmd_removed.c:fs/salvage/path_inodes.h) continue ;; esac
         case $file:$included in cluster/ctl/snapshot_owners.c:fs/parallel.h | cluster/ctl/snapshot_owners.c:fs/schema/schema.h) continue ;; esac

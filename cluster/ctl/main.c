@@ -155,7 +155,8 @@ static const struct ctl_command commands[] = {
      "backup status                 show how the last backup ended, and whether one is overdue\n"
      "backup list DIR               list the backups, and what each builds on\n"
      "backup verify DIR|FILE|-      read everything and verify the checksums\n"
-     "backup prune --keep N DIR     verify the newest N and what they build on; delete the rest",
+     "backup prune --keep N DIR     verify the newest N and what they build on; delete the rest\n"
+     "backup newkey FILE|-          make a key for --key, which encrypts backups",
      cmd_backup},
     {"restore", "DIR|-", "restore a backup into a new cluster",
      "The cluster must never have been mounted. Run an interrupted command again to continue.\n"
