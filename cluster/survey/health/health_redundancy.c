@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/survey/health/health_redundancy.h"
 
+#include <errno.h>
 #include "cluster/survey/detours.h"
 #include "cluster/survey/health/health_refused.h"
 #include "cluster/survey/health/health_rewound.h"
@@ -94,6 +95,14 @@ static bool is_refusal(int err)
            err == -ERR_REMOVED;
 }
 
+/* A machine on which no raftfsd listens refuses the connection. Only the text tells that from other failures. */
+static bool may_be_blocked(int err, const char *text)
+{
+    return err == -ERR_TIMEOUT ||
+           (err == -ERR_UNREACHABLE && text &&
+            (strstr(text, strerror(EHOSTUNREACH)) || strstr(text, strerror(ENETUNREACH))));
+}
+
 /* --- causes ----------------------------------------------------------------------------------- */
 
 static void judge_silent(const struct health_view *v, unsigned i, GArray *first, GArray *rest)
@@ -103,7 +112,11 @@ static void judge_silent(const struct health_view *v, unsigned i, GArray *first,
     bool needed = is_needed(v, n->node);
     const bool can_change_members = zero && redundancy_serves(v->groups, zero);
     const char *advice = "start raftfsd there";
-    if (is_heard_by_others(v, n->node))
+    const bool is_heard = is_heard_by_others(v, n->node);
+    const char *first_step = !is_heard && may_be_blocked(n->error, v->errors[i])
+                                 ? "check its machine, the network and any firewall; otherwise "
+                                 : "";
+    if (is_heard)
         advice = "other nodes can reach it, so check the network from here, and its peer line";
     else if (n->error == -ERR_FORMAT)
         advice = "install the version of the other nodes there, and restart it";
@@ -120,7 +133,7 @@ static void judge_silent(const struct health_view *v, unsigned i, GArray *first,
         advice = needed ? "start raftfsd there, or if it is lost: raftfsctl node replace"
                         : "start raftfsd there, or if it is lost: raftfsctl node remove";
     findings_add(needed ? first : rest, HEALTH_DEGRADED, "node-down", n->node,
-                 "n%u does not answer (%s); %s", n->node, v->errors[i], advice);
+                 "n%u does not answer (%s); %s%s", n->node, v->errors[i], first_step, advice);
 }
 
 static void judge_presence(const struct health_view *v, unsigned i, GArray *first, GArray *rest)

@@ -353,6 +353,24 @@ TEST(a_leader_that_only_this_machine_cannot_reach_is_no_outage)
               "groups 0-3 have leaders that do not answer here\n");
 }
 
+TEST(a_port_that_is_silent_or_prohibited_points_to_the_firewall)
+{
+    struct play p;
+    begin(&p, 3);
+    gives_no_answer(&p, 1, -ERR_TIMEOUT);
+    gives_no_answer(&p, 2, -ERR_UNREACHABLE);
+    gives_no_answer(&p, 3, -ERR_UNREACHABLE);
+    p.errors[1] = "No route to host";
+    p.errors[2] = "Connection refused";
+    finds(&p, "not serving\n"
+              "n1 does not answer (an error); check its machine, the network and any firewall; "
+              "otherwise start raftfsd there\n"
+              "n2 does not answer (No route to host); check its machine, the network and any "
+              "firewall; otherwise start raftfsd there\n"
+              "n3 does not answer (Connection refused); start raftfsd there\n"
+              "no node answers\n");
+}
+
 TEST(a_node_that_refuses_the_certificate_is_not_to_be_started)
 {
     struct play p;
