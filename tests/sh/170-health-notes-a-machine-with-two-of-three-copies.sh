@@ -3,6 +3,7 @@
 # Tier: ci. Folders: cluster/ctl cluster/survey
 # A change that leaves two of three copies on one machine is warned of first. Then health notes it, and stays well.
 . "$(dirname "$0")/lib.sh"
+command -v curl >/dev/null || skip "no curl"
 port=$(free_port 3)
 notice='if the machine 127.0.0.2 fails.*(n2, n4)'
 is_noted() { ctl health >said; grep -q "$notice" said; }
@@ -11,6 +12,7 @@ warns_first() { head -n 1 "$1" | grep -q "^Warning: .*$2" || fail "no warning at
 
 raftfsctl init cluster --shards 6 --node "n1=127.0.0.1:$port" --node "n2=127.0.0.2:$port" --node "n3=127.0.0.3:$port" \
     >/dev/null || fail "init"
+echo "http 127.0.0.1:$((port + 2))" >>cluster/n1.conf
 nodes_start 3
 await_shards
 wait_for 60 is_not_noted || fail "$(ctl health)"
@@ -21,7 +23,8 @@ node_come 4 replace n3 "n4=127.0.0.2:$((port + 1))"
 warns_first come4.log "only two machines"
 wait_for 60 is_noted || fail "$(cat said)"
 wait_for 60 health || fail "it is not well: $(ctl health)"
-ctl health --json | jq -e '.. | objects | select(.kind == "crowded-host")' >/dev/null || fail "$(ctl health --json)"
+page_has_it() { curl -s "http://127.0.0.1:$((port + 2))/health.json" | jq -e '.. | objects | select(.kind == "crowded-host")'; }
+wait_for 60 page_has_it || fail "the status page lacks the notice"
 
 say "the advice ends the notice"
 grep -q 'raftfsctl node replace n4 ' said || fail "$(cat said)"
