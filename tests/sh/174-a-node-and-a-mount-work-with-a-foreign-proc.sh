@@ -14,9 +14,9 @@ wait_for 30 ctl status || fail "the node does not start"
 
 say "a command leaves a process behind"
 cluster_mount "$T/mnt" && echo text >mnt/in || fail "mount"
-printf 'input: /in\nmap: setsid sleep 4711 </dev/null >/dev/null 2>&1 & cat\n' >left.job
+printf 'input: /in\nmap: setsid perl -e "use POSIX; pause" %s </dev/null >/dev/null 2>&1 & cat\n' "$T" >left.job
 cp left.job mnt/jobs/ && timeout 60 grep ^done mnt/jobs/left/wait || fail "$(cat mnt/jobs/left/status)"
-is_ended() { ! pgrep -fx 'sleep 4711'; }
+is_ended() { ! pgrep -fx "perl -e use POSIX; pause $T"; }
 wait_for 30 is_ended || fail "it still runs"
 
 say "a restart finds the holder of the mount"
