@@ -93,7 +93,7 @@ function showFigures({status, mounts, jobs}) {
     fill("figures",
          figure(total(g => g.requests_per_s, count), "requests per second"),
          figure(total(g => g.bytes, bytes), "stored"),
-         figure(rooms.length ? bytes(room) : "?", `left for data on the fullest disk${all ? "" : " that is up"}`,
+         figure(rooms.length ? bytes(room) : "?", `left for writes on the fullest disk${all ? "" : " that is up"}`,
                 room === 0 ? "down" : ""),
          figure(`${up} of ${status.nodes.length}`, `nodes up${drained ? `, ${drained} drained` : ""}`, all ? "" : "down"),
          figure(mounts ? exact(mounts.count) : "?",
@@ -140,7 +140,7 @@ function disk(n) {
         return [el("div", "", "The size of its disk is not known.")];
     if (room === 0)
         return [bar(1, "down"), el("div", "down", `its disk of ${bytes(total)} is full`)];
-    return [bar(1 - n.disk_free / total), el("div", "", `${bytes(room)} left for data on a disk of ${bytes(total)}`)];
+    return [bar(1 - n.disk_free / total), el("div", "", `${bytes(room)} left for writes on a disk of ${bytes(total)}`)];
 }
 
 function node(n, groups) {

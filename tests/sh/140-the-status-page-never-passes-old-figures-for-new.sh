@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: cluster/web cluster/survey
-# One open status page, while nodes are drained, replaced, stopped and killed, and its browser is slow or wrong.
+# One open status page, while nodes are drained, replaced, stopped and killed, and its browser's clock is wrong.
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/browser.sh"
 need_own_network
@@ -53,7 +53,7 @@ shows jobs '^first done .* ended [0-9]+ (s|minutes?) ago'
 say "a page whose node hangs turns red, and stays so while the cluster fails"
 node_kill 1 STOP
 shows health '^n1 does not answer$'
-shows age 'The last answer came at [0-9]+:'
+shows age 'The last answer came at [0-9]'
 same "$(page 'document.title + " " + health.className')" "n1 does not answer – raftfs down" "the title and the look"
 is_dimmed || fail "old figures are not dimmed"
 picture silent

@@ -27,7 +27,7 @@ echo '{"profile": {"content_settings": {"exceptions": {"auto_select_certificate"
 browser_start
 devtools Security.setIgnoreCertificateErrors '{"ignore": true}' # the node's certificate has no host name
 browse "https://127.0.0.1:$port/"
-shows nodes '^n1 .* left for data on a disk of '
+shows nodes '^n1 .* left for writes on a disk of '
 shows disks 'Space for data'
 shows figures 'requests per second'
 shows history '^Messages'
@@ -136,10 +136,10 @@ same "$(page '[...document.querySelectorAll("#findings li")].find(e => e.innerTe
 say "a disk that takes no writes is full, although the node's reserve is free"
 fallocate -l $(($(df -m --output=avail cluster | tail -n 1) - 90))M cluster/padding || fail "fallocate"
 shows findings 'n1: its disk is full'
-shows figures ' 0 B left for data'
+shows figures ' 0 B left for writes'
 shows nodes 'its disk of 1.1 GB is full'
 rm cluster/padding
-shows nodes 'left for data'
+shows nodes 'left for writes'
 
 say "a certificate that is revoked meanwhile is named as the cause"
 ctl cert revoke viewer >/dev/null 2>&1 || fail "cert revoke"
