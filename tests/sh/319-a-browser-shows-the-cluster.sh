@@ -7,7 +7,7 @@
 . "$top/tests/lib/browser.sh"
 need_own_network
 need_fuse
-for tool in certutil pk12util openssl curl; do command -v $tool >/dev/null || skip "no $tool"; done
+for tool in certutil pk12util openssl curl setfacl; do command -v $tool >/dev/null || skip "no $tool"; done
 
 tmpfs_mount cluster 1g
 raftfsctl init "$T/cluster" --nodes 1 --groups 1 --port "$(free_port)" >init.log || fail "raftfsctl init"
@@ -132,6 +132,11 @@ same "$(page 'String(getSelection())')" 'grep ^error /jobs/*/status' "the select
 say "a backup that has failed is no good news"
 shows findings 'the last backup failed'
 same "$(page '[...document.querySelectorAll("#findings li")].find(e => e.innerText.includes("backup")).className')" degraded "its look"
+
+say "an ACL on /jobs makes names and errors private"
+setfacl -m u:1002:- kv/jobs || fail "setfacl"
+shows jobs '^.private name. running'
+lacks jobs 'broken|exit status'
 
 say "a disk that takes no writes is full, although the node's reserve is free"
 fallocate -l $(($(df -m --output=avail cluster | tail -n 1) - 90))M cluster/padding || fail "fallocate"
