@@ -169,16 +169,19 @@ static void write_quotas(const GArray *all, guint most, struct json *j)
 static void write_fullest(const GArray *all, struct json *j)
 {
     g_autoptr(GArray) sorted = g_array_new(FALSE, FALSE, sizeof(struct summary));
-    unsigned counts[FULLNESSES] = {0};
+    unsigned nearly_full = 0, full = 0;
     if (all)
         g_array_append_vals(sorted, all->data, all->len);
     g_array_sort(sorted, fullest_first);
-    for (guint i = 0; i < sorted->len; i++)
-        counts[worst_of(&g_array_index(sorted, struct summary, i))]++;
+    for (guint i = 0; i < sorted->len; i++) {
+        const enum fullness worst = worst_of(&g_array_index(sorted, struct summary, i));
+        nearly_full += worst == NEARLY_FULL;
+        full += worst == FULL;
+    }
     json_open(j, NULL, '{');
     json_number(j, "count", sorted->len);
-    json_number(j, "nearly_full", counts[NEARLY_FULL]);
-    json_number(j, "full", counts[FULL]);
+    json_number(j, "nearly_full", nearly_full);
+    json_number(j, "full", full);
     write_quotas(sorted, SHOWN_MAX, j);
     json_close(j, '}');
 }
