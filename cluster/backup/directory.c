@@ -50,6 +50,7 @@ static int add_file(struct backup_dir *s, const char *name, struct errmsg *msg)
                                : stream_open(path, fd, s->key, &stream, msg);
     if (err < 0)
         return err;
+    ASSERT(fd >= 0);
     if (fstat(fd, &st) < 0)
         return errmsg_set(msg, err_from_errno(errno), "%s: %s", path, strerror(errno));
     const enum stream_ending ending = stream_ending_of(stream);

@@ -118,7 +118,7 @@ static int parse_number(struct bytes text, uint8_t number[NUMBER_BYTES], struct 
 
 int backup_key_parse(struct bytes text, struct backup_key **ret, struct errmsg *msg)
 {
-    struct backup_key *k CLEANUP(backup_key_destroy) = NULL;
+    struct backup_key *k = NULL;
     uint8_t number[NUMBER_BYTES] = {0};
     int err = parse_number(text, number, msg);
     if (err == 0)
@@ -127,8 +127,10 @@ int backup_key_parse(struct bytes text, struct backup_key **ret, struct errmsg *
         err = errmsg_set(msg, -ERR_CONFIG,
                          "a mistyped key: its last group does not match the other digits");
     explicit_bzero(number, sizeof(number));
-    if (err == 0)
-        *ret = TAKE(k);
+    if (err < 0)
+        backup_key_destroy(k);
+    else
+        *ret = k;
     return err;
 }
 
@@ -147,19 +149,21 @@ static ssize_t read_file(const char *path, uint8_t *p, size_t most)
     return n;
 }
 
-/* Such a name must not get into a message, which may be logged, or shown on the status page. */
-static bool is_key_text(const char *word)
+/* Also a mistyped one. It must not get into a message, which may be logged, or shown on the status page. */
+static bool looks_like_key(const char *name)
 {
-    uint8_t number[NUMBER_BYTES] = {0};
-    return parse_number(bytes_str(word), number, NULL) == 0;
+    unsigned digits = 0;
+    for (const char *p = name; *p; p++)
+        digits += g_ascii_isxdigit(*p) ? 1 : 0;
+    return digits >= DIGITS / 2 && !strchr(name, '/');
 }
 
 int backup_key_load(const char *path, struct backup_key **ret, struct errmsg *msg)
 {
-    uint8_t text[FILE_BYTES_MAX];
+    uint8_t text[FILE_BYTES_MAX] = {0};
     backup_key_forbid_core_dumps();
     const ssize_t n = read_file(path, text, sizeof(text));
-    if (n < 0 && is_key_text(path))
+    if (n < 0 && looks_like_key(path))
         return errmsg_set(msg, -ERR_CONFIG, "give the name of a file, not the key itself");
     const int err = n < 0 ? errmsg_set(msg, -ERR_CONFIG, "%s", strerror((int)-n))
                           : backup_key_parse(bytes_of(text, (size_t)n), ret, msg);

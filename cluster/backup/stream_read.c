@@ -244,7 +244,7 @@ static int open_up_to_key(const char *name, int fd, struct stream **ret, struct 
 {
     if (fd < 0)
         return errmsg_set(msg, err_from_errno(errno), "%s: %s", name, strerror(errno));
-    struct stream *s CLEANUP(stream_close) = g_new0(struct stream, 1);
+    struct stream *s = g_new0(struct stream, 1);
     char kind = 0;
     *s = (struct stream){.name = g_strdup(name), .fd = fd};
     s->window = g_malloc(WINDOW_BYTES);
@@ -252,8 +252,10 @@ static int open_up_to_key(const char *name, int fd, struct stream **ret, struct 
     int err = read_section(s, &kind, ret_head, msg);
     if (err == 0)
         err = kind == 'H' ? parse_head(s, *ret_head, msg) : damaged(s, msg, "it has no header");
-    if (err == 0)
-        *ret = TAKE(s);
+    if (err < 0)
+        stream_close(s);
+    else
+        *ret = s;
     return err;
 }
 
@@ -266,13 +268,15 @@ int stream_open_head(const char *name, int fd, struct stream **ret, struct errms
 int stream_open(const char *name, int fd, const struct backup_key *key, struct stream **ret,
                 struct errmsg *msg)
 {
-    struct stream *s CLEANUP(stream_close) = NULL;
+    struct stream *s = NULL;
     struct bytes head = BYTES_NONE;
     int err = open_up_to_key(name, fd, &s, &head, msg);
     if (s)
         err = use_key(s, head, key, msg);
-    if (err == 0)
-        *ret = TAKE(s);
+    if (err < 0)
+        stream_close(s);
+    else
+        *ret = s;
     return err;
 }
 

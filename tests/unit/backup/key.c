@@ -78,7 +78,7 @@ TEST(a_key_in_place_of_a_file_name_gets_into_no_message_or_core_dump)
 {
     struct backup_key *k = NULL;
     struct errmsg msg = {""};
-    T_ERR(ERR_CONFIG, backup_key_load(T_KEY_TEXT, &k, &msg));
+    T_ERR(ERR_CONFIG, backup_key_load(&T_KEY_TEXT[1], &k, &msg));
     assert_null(strstr(msg.text, "04050607"));
     assert_int_equal(prctl(PR_GET_DUMPABLE), 0);
 }
