@@ -174,6 +174,15 @@ TEST(a_backup_that_is_dated_in_the_past_stays_while_it_is_the_latest_and_displac
     has_days(&c, "09-23 01-01 01-03 01-06");
 }
 
+TEST(a_base_is_removed_after_what_builds_on_it_even_if_it_is_dated_later)
+{
+    struct calendar c CLEANUP(calendar_finish) = calendar_of_nothing();
+    add(&c, 1, YEAR_2030, add(&c, 1, YEAR_2030 + DAY, NULL));
+    add(&c, 1, YEAR_2030 + 2 * DAY, NULL);
+    prune(&c, (struct retention_rules){1}, YEAR_2030 + 3 * DAY);
+    has_days(&c, "01-03");
+}
+
 /* Outages, wrong clocks, full backups, gaps and two clusters. */
 TEST(in_any_calendar_the_latest_state_and_the_first_of_each_month_stay)
 {
