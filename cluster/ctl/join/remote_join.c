@@ -153,6 +153,11 @@ static int check_restricted(struct remote_join *r, const struct bundle *plan, GS
     const int err = run(r, plan, JOIN_CHECK, report, msg);
     if (err != -ERR_NOT_FOUND)
         return err;
+    /* "Command not found" names the program; the demand for a password does not. */
+    if (strstr(r->errors->str, INSTALLATION_CTL))
+        return errmsg_set(msg, err,
+                          "it has no `raftfsctl join`: install this version of raftfs there, or "
+                          "else " SSH_LOGIN_ADVICE);
     return errmsg_set(msg, -ERR_DENIED,
                       "this login can run neither raftfsctl nor sh as root: " SSH_LOGIN_ADVICE
                       ". Or leave --ssh out, and give the output of `raftfsctl bundle` to "
