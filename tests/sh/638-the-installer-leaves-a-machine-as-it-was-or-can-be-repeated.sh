@@ -76,9 +76,9 @@ with_file bin/ln "case \$1 in -*f*) exit 1 ;; esac\n$(tail -n 1 "$system/bin/ln"
 same "$(readlink "$system/usr/sbin/mount.fuse.raftfs")" mount.fuse3 "the link"
 with_file bin/sync '[ "$1" != -d ]' refuses next/install -- "nothing was installed"
 
-say "the host's openssl.cnf, which may be for a later OpenSSL, is not read"
-mkdir -p "$system/usr/lib/ssl" && printf '%s\n' 'config_diagnostics = 1' 'openssl_conf = init' '[init]' 'ssl_conf = ssl' '[ssl]' \
-    'system_default = later' '[later]' 'Groups = *X25519MLKEM768' >"$system/usr/lib/ssl/openssl.cnf" || fail "write openssl.cnf"
+say "the host's openssl.cnf, which may ask for modules that the archive lacks, is not read"
+mkdir -p "$system/usr/lib/ssl" && printf '%s\n' 'openssl_conf = init' '[init]' 'alg_section = algorithms' '[algorithms]' \
+    'default_properties = fips=yes' >"$system/usr/lib/ssl/openssl.cnf" || fail "write openssl.cnf"
 succeeds 'raftfsctl init /tmp/trial --nodes 1 && raftfsd --check -c /tmp/trial/n1.conf'
 
 say "it keeps a whole copy of the archive"
