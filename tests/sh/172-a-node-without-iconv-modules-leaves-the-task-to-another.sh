@@ -44,3 +44,9 @@ lacking="n1 n2 n3"
 node_start 3
 same "$(run table)" failed "the table's job"
 grep -q '^reason: .*lacks the iconv module for windows-1252.*node [123]$' mnt/jobs/table/error || fail "$(cat mnt/jobs/table/error)"
+
+say "a field in Windows-1252 is told from a constant in UTF-8 without a module"
+{ seq 500000 && printf 'gr\374n\n'; } >mnt/latin # beyond what the submission reads
+printf 'input: /latin\nwhere: 1 = grün\nmap: cat\n' >where.job
+same "$(run where)" failed "the job with a condition"
+grep -q 'encoding: windows-1252' mnt/jobs/where/error || fail "$(cat mnt/jobs/where/error)"
