@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mr/base/lookalike.h"
 
+#include <stdint.h>
 #include <string.h>
 
 #define MINUS_SIGN 0x2212
@@ -46,12 +47,48 @@ char *lookalike_typed(const char *text, bool punctuation)
     return *typed && strcmp(typed, text) != 0 ? g_steal_pointer(&typed) : NULL;
 }
 
+/* 0: that byte is undefined. This does without iconv, so that a job has the same result on a node without its modules. */
+static gunichar windows_1252_char(uint8_t byte)
+{
+    static const uint16_t unlike_latin1[] = {
+        0x20ac, 0,      0x201a, 0x0192, 0x201e, 0x2026, 0x2020, 0x2021, 0x02c6, 0x2030, 0x0160,
+        0x2039, 0x0152, 0,      0x017d, 0,      0,      0x2018, 0x2019, 0x201c, 0x201d, 0x2022,
+        0x2013, 0x2014, 0x02dc, 0x2122, 0x0161, 0x203a, 0x0153, 0,      0x017e, 0x0178};
+    return byte >= 0x80 && byte < 0xa0 ? unlike_latin1[byte - 0x80] : byte;
+}
+
+static char *from_windows_1252(const char *text)
+{
+    g_autoptr(GString) out = g_string_new(NULL);
+    for (const char *p = text; *p; p++) {
+        const gunichar c = windows_1252_char((uint8_t)*p);
+        if (!c)
+            return NULL;
+        g_string_append_unichar(out, c);
+    }
+    return g_strdup(out->str);
+}
+
+static char *to_windows_1252(const char *text)
+{
+    g_autoptr(GString) out = g_string_new(NULL);
+    for (const char *p = text; *p; p = g_utf8_next_char(p)) {
+        uint8_t byte = UINT8_MAX;
+        while (byte && windows_1252_char(byte) != g_utf8_get_char(p))
+            byte--;
+        if (!byte)
+            return NULL;
+        g_string_append_c(out, (char)byte);
+    }
+    return g_strdup(out->str);
+}
+
 char *lookalike_recoded(const char *text)
 {
     if (g_str_is_ascii(text))
         return NULL;
     if (!g_utf8_validate(text, -1, NULL))
-        return g_convert(text, -1, "UTF-8", "WINDOWS-1252", NULL, NULL, NULL);
-    g_autofree char *other = g_convert(text, -1, "WINDOWS-1252", "UTF-8", NULL, NULL, NULL);
+        return from_windows_1252(text);
+    g_autofree char *other = to_windows_1252(text);
     return other && !g_utf8_validate(other, -1, NULL) ? g_steal_pointer(&other) : NULL;
 }

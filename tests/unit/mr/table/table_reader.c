@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tables as people save them give the rows of the clean file, or an error that names the cause. */
 #include "tests/lib/t.h"
+#include "mr/base/lookalike.h"
 #include "mr/base/record.h"
 #include "mr/spec/spec.h"
 #include "mr/table/reader.h"
@@ -510,6 +511,20 @@ TEST(a_constant_that_only_looks_like_the_field_is_an_error)
     fails("map: cat\nwhere: 1 = Zürich\n", "Z\xfcrich\n", "/t:1:", "encoding: windows-1252");
     gives("map: cat\nwhere: 1 = 'a\u00a0z'\n", "a\u00a0z\na z\n", "a\u00a0z\n");
     gives("map: cat\nwhere: 1 ~ a[\u00a0]z\n", "a\u00a0z\na z\n", "a\u00a0z\n");
+}
+
+TEST(lookalikes_in_windows_1252_are_those_of_iconv)
+{
+    for (unsigned byte = 0x80; byte <= UINT8_MAX; byte++) {
+        const char text[] = {'a', (char)byte, '\0'};
+        g_autofree char *expected = g_convert(text, -1, "UTF-8", "WINDOWS-1252", NULL, NULL, NULL);
+        g_autofree char *utf8 = lookalike_recoded(text);
+        g_autofree char *back = utf8 ? lookalike_recoded(utf8) : NULL;
+        assert_string_equal(utf8 ? utf8 : "", expected ? expected : "");
+        assert_string_equal(back ? back : text, text);
+        assert_true(!utf8 == !back);
+    }
+    assert_null(lookalike_recoded("Łódź"));
 }
 
 TEST(a_mistyped_operator_is_no_part_of_the_constant)
