@@ -65,6 +65,27 @@ TEST(df_shows_the_owner_what_is_left_of_both_limits)
     pair_end(&p);
 }
 
+TEST(df_shows_the_tree_while_a_group_with_the_owners_files_is_silent)
+{
+    SKIP_WITH_WRITEBACK("it takes seconds, and silencing a group ends write-back");
+    struct pair p = pair_begin();
+    fs_ino far = 0;
+    fake_disk(p.k, MIB(100), MIB(10), MIB(10));
+    T_OK(set_limit(p.a.v, FS_ROOT, USER_BYTES, "32K"));
+    T_OK(set_limit(p.a.v, FS_ROOT, BYTES, "48K"));
+    for (unsigned i = 0; ino_shard(far) < FAKE_SHARDS / 2; i++)
+        far = make_dir(p.a.v, FS_ROOT, numbered(i));
+    T_OK(try_save(p.a.v, far, "f", &ann, KIB(8)));
+    give(p.a.v, FS_ROOT, ann.uid);
+    (void)df(p.b.v, FS_ROOT, bob);
+    fake_silence(p.k, true);
+    const struct statvfs s = df(p.b.v, FS_ROOT, ann);
+    fake_silence(p.k, false);
+    assert_int_equal(s.f_blocks * s.f_frsize, KIB(48));
+    assert_int_equal(s.f_bfree * s.f_frsize, KIB(40));
+    pair_end(&p);
+}
+
 TEST(df_does_not_ask_for_the_caller_once_the_limit_for_each_user_is_gone)
 {
     struct pair p = pair_begin();
