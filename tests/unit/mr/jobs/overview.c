@@ -164,6 +164,24 @@ TEST(a_job_that_is_submitted_again_shows_its_new_run)
     end(&w);
 }
 
+TEST(a_long_job_that_has_just_ended_is_shown_before_newer_ones)
+{
+    struct viewer w;
+    begin(&w);
+    T_OK(rig_submit(&w.rig, "long", "input: /in\nmap: tail -f /dev/null\n"));
+    for (unsigned i = 0; i < 12; i++) {
+        g_autofree char *name = g_strdup_printf("short%u", i);
+        T_OK(rig_submit(&w.rig, name, "input: /in\nmap: cat\nafter: long\n"));
+        T_OK(rig_ctl(&w.rig, name, "kill"));
+        assert_string_equal(rig_wait(&w.rig, name), "killed");
+    }
+    T_OK(rig_ctl(&w.rig, "long", "kill"));
+    assert_string_equal(rig_wait(&w.rig, "long"), "killed");
+    T_EVENTUALLY(strstr(look_after(&w, STEP_MS), "\"killed\": 13"));
+    T_CONTAINS(look_after(&w, STEP_MS), "\"long\"");
+    end(&w);
+}
+
 /* Of an update that has nothing new to learn. */
 static unsigned reads_at_rest(struct viewer *w, const char *all_read)
 {
