@@ -267,8 +267,7 @@ bool survey_well(const struct survey *s)
     return s->leader && s->quorum && status_groups_well(&s->groups);
 }
 
-/* A group without shards may be dead. */
-static bool can_read(const struct survey *s)
+bool survey_serves(const struct survey *s)
 {
     for (guint i = 0; i < s->groups.all->len; i++) {
         const struct group_view *v = &g_array_index(s->groups.all, struct group_view, i);
@@ -281,7 +280,7 @@ static bool can_read(const struct survey *s)
 static bool is_restoring(const struct survey *s)
 {
     struct txn t CLEANUP(txn_finish) = {0};
-    if (!can_read(s))
+    if (!survey_serves(s))
         return false;
     txn_get(&t, restoring_key());
     return txn_run(s->client, &t, RESTORING_MS, NULL) == 0 && t.reply.n_reads == 1 &&

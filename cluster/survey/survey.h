@@ -58,6 +58,8 @@ void survey_finish(struct survey *s);
 
 /* Each group has a leader that hears a majority. */
 bool survey_well(const struct survey *s);
+/* The same, but a group without shards may be dead. */
+bool survey_serves(const struct survey *s);
 /* The number of entries that the leader of group 0 has and this node lacks; -1: nobody can tell. */
 int64_t survey_lag(const struct survey *s, const struct surveyed *a);
 /* In group 0, of a node that has a replica of it. */

@@ -8,7 +8,7 @@
 struct page_visit {
     struct client_cancel *cancel; /* fires when the page ends */
     bool watched;                 /* somebody has lately asked for this part */
-    bool serving;                 /* each group had a quorum at the last survey */
+    bool serving;                 /* each group in use had a quorum at the last survey */
 };
 
 /* Is a part that only viewers need to be read now? Without a quorum the reader would only wait. */

@@ -139,11 +139,11 @@ static void show(struct shown *s, const struct json *j, uint64_t read_ms)
 static void take_survey(struct page *p, struct survey *ret)
 {
     survey_take(p->o.client, ANSWER_MS, ret);
-    if (p->serving && !survey_well(ret) && !p->ending) {
+    if (p->serving && !survey_serves(ret) && !p->ending) {
         survey_finish(ret);
         survey_take(p->o.client, CONFIRM_MS, ret);
     }
-    p->serving = survey_well(ret);
+    p->serving = survey_serves(ret);
 }
 
 static void read_survey(struct page *p, uint64_t began_ms)
