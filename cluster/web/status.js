@@ -38,6 +38,8 @@ function verdict({answer, findings}) {
     const warnings = findings.filter(f => f.className !== "dim");
     if (warnings.some(f => f.kind !== "no-backup"))
         return {className: "degraded", text: "Available, with warnings"};
+    if (!answer.quotas) // one may be full
+        return {className: "dim", text: "Available; the quotas are not known"};
     return {className: "well", text: "All is well", but: warnings.length ? ", but there is no backup" : null};
 }
 
