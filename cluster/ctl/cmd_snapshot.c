@@ -60,12 +60,12 @@ static int run_take(struct job *j)
 
 static int run_list(struct job *j)
 {
-    struct answers CLEANUP(answers_finish) answers = {0};
-    struct status_node nodes[NODES_MAX];
+    struct survey s;
     if (!connect_and_list(j))
         return CTL_FAILED;
-    answers_ask(j->client, ctl_survey_ms(j->ctl), &answers);
-    j->list.held_bytes = snapshots_held_bytes(nodes, answers_nodes(&answers, nodes));
+    survey_take(j->client, ctl_survey_ms(j->ctl), &s);
+    j->list.held_bytes = snapshots_held_bytes(&s.groups);
+    survey_finish(&s);
     snapshot_list_text(&j->list, j->text);
     snapshot_list_json(&j->list, NULL, &j->json);
     return CTL_OK;

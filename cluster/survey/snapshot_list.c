@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/survey/snapshot_list.h"
 
-#include <limits.h>
 #include <string.h>
 #include "cluster/base/text/key_text.h"
 #include "cluster/survey/health/age.h"
@@ -9,7 +8,7 @@
 
 #define SECOND_NS UINT64_C(1000000000)
 
-static uint64_t held_by(const struct status_groups *groups)
+uint64_t snapshots_held_bytes(const struct status_groups *groups)
 {
     uint64_t sum = 0;
     for (guint i = 0; i < groups->all->len; i++) {
@@ -23,21 +22,12 @@ static uint64_t held_by(const struct status_groups *groups)
     return groups->all->len > 0 ? sum : HELD_UNKNOWN;
 }
 
-uint64_t snapshots_held_bytes(const struct status_node *nodes, unsigned n)
-{
-    struct status_groups groups;
-    status_groups_make(&groups, nodes, n, UINT_MAX);
-    const uint64_t held = held_by(&groups);
-    status_groups_finish(&groups);
-    return held;
-}
-
 void snapshot_list_make(const struct msg_record_list_reply *records,
                         const struct status_groups *groups, struct snapshot_list *ret)
 {
     snapshot_catalog_read(records ? records->records : NULL, records ? records->n_records : 0,
                           &ret->catalog);
-    ret->held_bytes = held_by(groups);
+    ret->held_bytes = snapshots_held_bytes(groups);
 }
 
 static bool holds_some(const struct snapshot_list *l)

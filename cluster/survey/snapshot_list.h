@@ -12,8 +12,8 @@ struct snapshot_list {
     uint64_t held_bytes; /* of old values, in one replica of each group; or HELD_UNKNOWN */
 };
 
-/* By what the leaders among these nodes say. */
-uint64_t snapshots_held_bytes(const struct status_node *nodes, unsigned n);
+/* By what the leaders say; or HELD_UNKNOWN. */
+uint64_t snapshots_held_bytes(const struct status_groups *groups);
 /* records may be NULL. */
 void snapshot_list_make(const struct msg_record_list_reply *records,
                         const struct status_groups *groups, struct snapshot_list *ret);

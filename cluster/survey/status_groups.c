@@ -345,9 +345,9 @@ void status_load_json(const struct group_view *v, struct json *j)
 {
     if (!v)
         return;
-    json_number(j, "bytes", v->status->bytes);
-    json_number(j, "requests", v->requests);
-    json_number(j, "requests_per_s", v->load);
+    json_number_or_null(j, "bytes", !v->silent, v->status->bytes);
+    json_number_or_null(j, "requests", !v->silent, v->requests);
+    json_number_or_null(j, "requests_per_s", !v->silent, v->load);
 }
 
 void status_moves_json(const struct status_groups *g, struct json *j)
@@ -394,7 +394,7 @@ void status_groups_json(const struct status_groups *g, struct json *j)
         json_number(j, "term", v->status->term);
         json_number(j, "commit", v->status->commit);
         json_number(j, "applied", v->status->applied);
-        json_number(j, "shards", v->status->shards);
+        json_number_or_null(j, "shards", !v->silent, v->status->shards);
         json_number(j, "voters", v->status->n_voters);
         json_number(j, "voters_up", v->n_up);
         status_load_json(v, j);

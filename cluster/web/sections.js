@@ -68,8 +68,8 @@ export function findingsOf({health, status, quotas}) {
 
 // --- the cluster ------------------------------------------------------------------------------
 
-// A group of which no replica answers has zeros for its figures.
-const answers = group => group.members.some(m => m.role);
+// A group of which no replica answers has no figures.
+const answers = group => typeof group.bytes === "number";
 // What writes may still fill, or null.
 const roomOf = n => n.reachable && n.counters.disk_total ? n.counters.disk_room : null;
 
