@@ -303,20 +303,43 @@ static int count_tasks(struct jobs_overview *o, struct seen_job *job)
     return 0;
 }
 
+static int shown_first(const void *p, const void *q)
+{
+    const struct seen_job *a = *(void *const *)p, *b = *(void *const *)q;
+    if (a->kind != b->kind)
+        return (int)a->kind - (int)b->kind;
+    if (has_ended(a) && a->rec.ended_ns != b->rec.ended_ns)
+        return a->rec.ended_ns < b->rec.ended_ns ? 1 : -1;
+    return newest_first(p, q);
+}
+
+/* The array borrows the jobs. */
+static GPtrArray *in_shown_order(const struct jobs_overview *o)
+{
+    GPtrArray *jobs = g_ptr_array_sized_new(o->jobs->len);
+    g_ptr_array_extend(jobs, o->jobs, NULL, NULL);
+    g_ptr_array_sort(jobs, shown_first);
+    return jobs;
+}
+
 static int choose_shown(struct jobs_overview *o, struct volume *v)
 {
+    g_autoptr(GPtrArray) jobs = in_shown_order(o);
     unsigned shown[KINDS] = {0};
     int rc = 0;
-    for (guint i = 0; i < o->jobs->len && rc == 0; i++) {
-        struct seen_job *job = o->jobs->pdata[i];
+    for (guint i = 0; i < jobs->len && rc == 0; i++) {
+        struct seen_job *job = jobs->pdata[i];
         job->shown = job->kind < KINDS && shown[job->kind]++ < shown_max[job->kind];
         job->checked &= job->shown;
-        if (i >= NEWEST_MAX && !job->shown && has_ended(job))
-            forget_record(job);
         if (job->shown && (job->kind == RUNNING || job->counted != job->version))
             rc = count_tasks(o, job);
         if (rc == 0 && job->shown && job->rec.error.n > 0 && !job->checked)
             rc = check_dir(v, job);
+    }
+    for (guint i = NEWEST_MAX; i < o->jobs->len && rc == 0; i++) {
+        struct seen_job *job = o->jobs->pdata[i];
+        if (!job->shown && has_ended(job))
+            forget_record(job);
     }
     return rc;
 }
@@ -389,6 +412,7 @@ static void write_states(const struct jobs_overview *o, struct json *j)
 
 void jobs_overview_json(const struct jobs_overview *o, struct json *j)
 {
+    g_autoptr(GPtrArray) jobs = in_shown_order(o);
     uint64_t count = 0;
     bool complete = true; /* all active jobs were read */
     for (guint i = 0; i < o->jobs->len; i++) {
@@ -401,12 +425,11 @@ void jobs_overview_json(const struct jobs_overview *o, struct json *j)
     json_bool(j, "complete", complete);
     write_states(o, j);
     json_open(j, "jobs", '[');
-    for (enum kind k = RUNNING; k < KINDS; k++)
-        for (guint i = 0; i < o->jobs->len; i++) {
-            const struct seen_job *job = o->jobs->pdata[i];
-            if (job->shown && job->kind == k)
-                write_job(o, job, j);
-        }
+    for (guint i = 0; i < jobs->len; i++) {
+        const struct seen_job *job = jobs->pdata[i];
+        if (job->shown && job->kind < KINDS)
+            write_job(o, job, j);
+    }
     json_close(j, ']');
     json_close(j, '}');
 }
