@@ -126,8 +126,11 @@ static int read_list(void *reporter, struct volume *v)
     const guint n = r->reports ? r->reports->len : 0;
     bool partial = false;
     r->turn = (r->turn + 1) * PATHS_AT_ONCE < n ? r->turn + 1 : 0;
-    for (guint i = 0; i < n; i++)
-        g_array_index(r->reports, struct quota_report, i).keep_path = i / PATHS_AT_ONCE != r->turn;
+    for (guint i = 0; i < n; i++) {
+        struct quota_report *q = &g_array_index(r->reports, struct quota_report, i);
+        const bool was_found = q->path[0] == '/';
+        q->keep_path = was_found && i / PATHS_AT_ONCE != r->turn;
+    }
     if (quota_list(v, r->reports, &reports, &partial) < 0 || partial)
         return -EIO;
     replace(r, TAKE(reports), began_ms);
