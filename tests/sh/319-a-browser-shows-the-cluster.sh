@@ -140,11 +140,11 @@ lacks jobs 'broken|exit status'
 
 say "a disk that takes no writes is full, although the node's reserve is free"
 fallocate -l $(($(df -m --output=avail cluster | tail -n 1) - 90))M cluster/padding || fail "fallocate"
-shows findings 'n1: its disk is full'
-shows figures ' 0 B left for writes'
-shows nodes 'its disk of 1.1 GB is full'
+shows findings 'n1: its disk (is full|has only 0 MiB left)' # as much as the jobs have just freed may be written again
+shows figures ' [0-9.]+ k?B left for writes'
+shows nodes 'its disk of 1.1 GB is full| k?B left for writes'
 rm cluster/padding
-shows nodes 'left for writes'
+shows nodes ' MB left for writes'
 
 say "a certificate that is revoked meanwhile is named as the cause"
 ctl cert revoke viewer >/dev/null 2>&1 || fail "cert revoke"
