@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: cluster/backup cluster/ctl
 # Encrypted, tiered backups are thinned to months and weeks, and each that stays shows its own day. One that a wrong
-# clock has dated in the future is neither built on nor a reason to delete another.
+# clock has dated in the future is neither built on, nor a reason to delete another, nor taken for the newest.
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/backup_mount.sh"
 for faketime in /usr/lib/*/faketime/libfaketimeMT.so.1; do :; done
@@ -47,6 +47,30 @@ back_up_on 07-03
 grep -q "dated in the future" said || fail "no warning: $(cat said)"
 prune --keep 1 >/dev/null || fail "prune"
 bases | grep -q "07-03<07-0[12] 12-01<07-01$" || fail "what stays: $(bases)"
+
+say "a mount takes it only by its name"
+faked_mount() { mkdir -p old && mounts="$mounts $T/old" && $faked raftfs -o "log=$T/backup-mounts.log,backup=b,key=key$1" old; }
+faked_mount "" 2>said && same "$(cat old/today)" 07-03 "the newest" && unmount old || fail "mount: $(cat said)"
+grep -q "12-01.* dated in the future" said || fail "no warning: $(cat said)"
+faked_mount ",at=$year-12" && same "$(cat old/today)" 12-01 "the named one" && unmount old || fail "mount by name"
+
+say "a cluster that is put back to an image gets a full backup, even if it has overtaken the month's first"
+unmount m && node_end 1 && cp -a cluster image && node_start 1 || fail "make an image"
+put_and_back_up() { # DAY VALUE TIMES
+    set_day "$1" && for _ in $(seq "$3"); do ctl put 9:key "$2" || fail "put"; done
+    ctl backup --tiered images >/dev/null || fail "backup"
+}
+put_and_back_up 08-01 lost 1
+put_and_back_up 08-02 lost 20
+node_end 1 && rm -r cluster && mv image cluster && node_start 1 || fail "go back to the image"
+put_and_back_up 09-01 true 1
+new_cluster() { node_end 1 && rm -r cluster && cluster_start 1; }
+new_cluster && ctl restore images >/dev/null || fail "restore"
+same "$(ctl get 9:key)" true "the restored value"
+
+say "a restore skips what is dated in the future, too"
+new_cluster && ctl restore --key key b >said 2>&1 || fail "restore: $(cat said)"
+grep -q "^restored $year-07-03" said && grep -q "12-01.* dated in the future" said || fail "restore says: $(cat said)"
 
 say "options of other verbs are refused"
 expect_fail ctl backup --dry-run b -- "only for backup prune"

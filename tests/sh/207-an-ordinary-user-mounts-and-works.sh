@@ -17,6 +17,7 @@ if ! runuser -u nobody -- test -w /dev/fuse && [ -z "${RAFTFS_OWN_FUSE:-}" ]; th
     exit $?
 fi
 programs_for_all bin
+cp "$bin/cluster/ctl/raftfsctl" bin || fail "copy raftfsctl"
 PATH=$T/bin:$PATH
 mounts="$mounts $T/home/mnt"
 as() { runuser -u nobody -- env HOME="$T/home" XDG_DATA_HOME="$T/home/data" PATH="$PATH" "$@"; }
@@ -27,6 +28,14 @@ as sh -c 'echo mine >"$HOME/mnt/f" && cat "$HOME/mnt/f"' >out || fail "write as 
 same "$(cat out)" mine "content"
 same "$(as stat -c %U "$T/home/mnt/f")" nobody "owner"
 as sh -c 'cd "$HOME/mnt/.snap" && mkdir s && cmp s/f ../f && rmdir s' || fail "a snapshot of the private store"
+as sh -ec 'cd && raftfsctl backup newkey - >key && raftfsctl -c data/raftfs/admin.conf backup --key key b' || fail "backup"
 as fusermount3 -u "$T/home/mnt" || fail "unmount as nobody"
+
+say "the server of an encrypted backup dumps no core, which gives its files in /proc to root; it restarts all the same"
+as raftfs -o "log=$T/home/backup.log,backup=$T/home/b,key=$T/home/key" "$T/home/mnt" || fail "mount the backup"
+expect_restart
+as raftfs --restart "$T/home/mnt" || fail "restart"
+same "$(as cat "$T/home/mnt/f")" mine "the backup's content"
+as umount "$T/home/mnt" || as fusermount3 -u "$T/home/mnt" || fail "unmount the backup"
 gone() { ! pgrep -u nobody -f -- "^raftfs.*$T/" >/dev/null; }
 wait_for 15 gone || fail "a daemon of nobody is left"

@@ -55,6 +55,22 @@ TEST(two_do_not_write_to_a_directory_at_once)
     T_CONTAINS(msg.text, process);
 }
 
+/* Whoever can write to the directory could have any file of this machine overwritten. */
+TEST(a_symbolic_link_in_the_directory_is_not_written_through)
+{
+    const char *dir = t_tmpdir();
+    struct backup_dir *CLEANUP(backup_dir_close) s = open_backups(dir);
+    struct backup_dir *CLEANUP(backup_dir_close) again = open_backups(dir);
+    struct errmsg msg = {""};
+    int fd;
+    t_shell("cd %s && echo kept >other && ln -s other lock && ln -s other unfinished", dir);
+    assert_true(backup_dir_lock(s, &msg) < 0);
+    t_rmtree(t_path(dir, "lock"));
+    T_OK(backup_dir_lock(again, &msg));
+    assert_true(backup_dir_begin(again, &fd, &msg) < 0);
+    t_shell("grep -qx kept %s/other", dir);
+}
+
 /* Else a base would be removed on which a new backup builds, or one would build on what is gone. */
 TEST(a_process_with_the_lock_knows_what_others_did_before)
 {
