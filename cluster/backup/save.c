@@ -127,7 +127,7 @@ static int make_head(struct save *s, struct backup_head *h, struct errmsg *msg)
     int err = open_source(s, h, msg);
     if (err < 0)
         return err;
-    if (can_build_on(h, base)) {
+    if (can_build_on(h, base) && (!s->o->previous || can_build_on(h, s->o->previous))) {
         h->base = base->id;
         h->base_time_ns = base->time_ns;
         memcpy(h->since, base->counter, sizeof(h->since));

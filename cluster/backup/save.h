@@ -16,6 +16,7 @@ struct save_progress {
 struct save_options {
     const struct snapshot_info *snapshot; /* what to save; NULL: the present moment */
     const struct backup_head *base;       /* what it may build on; NULL: a full one */
+    const struct backup_head *previous;   /* the last backup, if the base may be older; or NULL */
     const char *const *base_paths;        /* with a base: its files, as for base_copies_create */
     const struct backup_key *key;         /* of the stream and its base; NULL: none */
     uint64_t rate;                        /* bytes a second that are read at most; 0: no limit */
@@ -25,7 +26,8 @@ struct save_options {
 };
 
 /* The stream goes to fd and is not synced. It is a full one if the base is of another cluster, or if
- * the cluster is behind it: then what it counts on is not there. A value that the cluster has lost is no error:
- * it becomes a gap, and counts in the totals. Errors have text. *ret is set in any case. */
+ * the cluster is behind it or `previous`: then it has lost writes, and may have reused their versions.
+ * A value that the cluster has lost is no error: it becomes a gap, and counts in the totals. Errors have text.
+ * *ret is set in any case. */
 NODISCARD int save_run(struct client *c, int fd, const struct save_options *o,
                        struct backup_head *ret_head, struct save_progress *ret, struct errmsg *msg);

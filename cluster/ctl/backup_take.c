@@ -176,12 +176,10 @@ static const struct backup_file *check_base(const struct backup_dir *s, const st
 }
 
 /* NULL: a full backup. */
-static const struct backup_file *choose_base(const struct backup_dir *s,
-                                             const struct backup_args *g, uint64_t cluster,
-                                             const struct snapshot_info *snapshot,
-                                             struct errmsg *fault)
+static const struct backup_file *
+choose_base(const struct backup_dir *s, const struct backup_args *g, struct backup_file *previous,
+            const struct snapshot_info *snapshot, struct errmsg *fault)
 {
-    struct backup_file *previous = g->full ? NULL : find_previous(s, cluster, snapshot);
     if (!previous || !g->tiered)
         return check_base(s, g, previous, fault);
     /* Verification may last into another day, and the backup is dated after it. */
@@ -269,24 +267,26 @@ static void save_to_dir(struct client *c, const struct backup_args *g,
     if (err < 0)
         return;
     backup_record_begin(c);
-    const struct backup_file *previous =
+    const struct backup_file *twin =
         snapshot ? find_newest(s, client_cluster(c), snapshot->time, true) : NULL;
-    if (previous && previous->head.time_ns == snapshot->time) {
+    if (twin && twin->head.time_ns == snapshot->time) {
         (void)errmsg_set(&out->why, -ERR_EXISTS,
                          "%s/%s is already a backup of snapshot \"%s\"; to repeat it, delete that "
                          "file or use another directory",
-                         dir, previous->name, snapshot->name);
+                         dir, twin->name, snapshot->name);
         return;
     }
     if (backup_dir_begin(s, &fd, &out->why) < 0)
         return;
     for (guint i = 0; i < bad->len; i++)
         (void)ctl_error("backup: %s; nothing builds on it", (char *)bad->pdata[i]);
-    const struct backup_file *base = choose_base(s, g, client_cluster(c), snapshot, &fault);
+    struct backup_file *previous = g->full ? NULL : find_previous(s, client_cluster(c), snapshot);
+    const struct backup_file *base = choose_base(s, g, previous, snapshot, &fault);
     g_autoptr(GPtrArray) paths = g_ptr_array_new_with_free_func(g_free);
     g_autofree struct backup_head *head = g_new0(struct backup_head, 1);
     const struct save_options o = {.snapshot = snapshot,
                                    .base = base ? &base->head : NULL,
+                                   .previous = previous ? &previous->head : NULL,
                                    .base_paths = list_chain(s, base, paths),
                                    .key = g->key,
                                    .rate = g->bytes_s};
