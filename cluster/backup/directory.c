@@ -16,6 +16,9 @@
 #define FULL       ".full"
 #define PART       ".part"
 
+/* Others may write to the directory, and a link of theirs would lead to any file of this machine. */
+#define OWN_FILE (O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC)
+
 /* --- reading the directory -------------------------------------------------------------------- */
 
 static void free_file(gpointer p)
@@ -184,7 +187,7 @@ static int is_locked(const struct backup_dir *s, struct errmsg *msg)
 int backup_dir_lock(struct backup_dir *s, struct errmsg *msg)
 {
     s->fd = open(s->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    s->lock = s->fd < 0 ? -1 : openat(s->fd, LOCK, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    s->lock = s->fd < 0 ? -1 : openat(s->fd, LOCK, OWN_FILE, 0600);
     if (s->lock < 0)
         return fail(s, LOCK, msg);
     if (flock(s->lock, LOCK_EX | LOCK_NB) < 0)
@@ -316,7 +319,7 @@ int backup_dir_chain(const struct backup_dir *s, const struct backup_file *f, st
 
 int backup_dir_begin(struct backup_dir *s, int *ret_fd, struct errmsg *msg)
 {
-    int fd = openat(s->fd, UNFINISHED, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    int fd = openat(s->fd, UNFINISHED, OWN_FILE | O_TRUNC, 0600);
     if (fd < 0)
         return fail(s, UNFINISHED, msg);
     *ret_fd = fd;
