@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
+#include "cluster/base/clock.h"
 #include "cluster/base/durable.h"
 
 #define UNFINISHED "unfinished"
@@ -67,6 +68,31 @@ static int add_file(struct backup_dir *s, const char *name, struct errmsg *msg)
     return 0;
 }
 
+static bool is_complete(const struct backup_file *f)
+{
+    return !f->cut && !f->has_gaps;
+}
+
+uint64_t backup_writes(const struct backup_file *f)
+{
+    uint64_t sum = 0;
+    for (unsigned i = 0; i < f->head.shards; i++)
+        sum += f->head.counter[i];
+    return sum;
+}
+
+/* Neither sign is enough: our clock may be behind, and a cluster may have lost writes. */
+static bool is_misdated(const struct backup_dir *s, const struct backup_file *f, uint64_t horizon)
+{
+    for (guint i = 0; f->head.time_ns > horizon && i < s->files->len; i++) {
+        const struct backup_file *other = s->files->pdata[i];
+        if (other->head.cluster == f->head.cluster && other->head.time_ns <= horizon &&
+            is_complete(other) && backup_writes(other) > backup_writes(f))
+            return true;
+    }
+    return false;
+}
+
 static int read_files(struct backup_dir *s, GPtrArray *bad, struct errmsg *msg)
 {
     g_autoptr(GError) error = NULL;
@@ -86,6 +112,11 @@ static int read_files(struct backup_dir *s, GPtrArray *bad, struct errmsg *msg)
             g_ptr_array_add(bad, g_strdup(why.text));
     }
     g_ptr_array_sort(s->files, by_time);
+    const uint64_t horizon = backup_horizon(clock_wall_ns());
+    for (guint i = 0; i < s->files->len; i++) {
+        struct backup_file *f = s->files->pdata[i];
+        f->misdated = is_misdated(s, f, horizon);
+    }
     return 0;
 }
 
@@ -212,21 +243,18 @@ void backup_dir_accept_cut(struct backup_dir *s)
     }
 }
 
-static bool is_complete(const struct backup_file *f)
-{
-    return !f->cut && !f->has_gaps;
-}
-
 struct backup_file *backup_dir_newest(const struct backup_dir *s, const char *name,
                                       uint64_t cluster)
 {
-    for (guint i = s->files->len; i-- > 0;) {
+    struct backup_file *newest = NULL;
+    for (guint i = 0; i < s->files->len; i++) {
         struct backup_file *f = s->files->pdata[i];
         if (is_complete(f) && (!name || g_str_has_prefix(f->name, name)) &&
-            (!cluster || f->head.cluster == cluster))
-            return f;
+            (!cluster || f->head.cluster == cluster) &&
+            (!f->misdated || !newest || newest->misdated))
+            newest = f;
     }
-    return NULL;
+    return newest;
 }
 
 bool backup_dir_has_several_clusters(const struct backup_dir *s)

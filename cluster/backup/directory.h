@@ -11,15 +11,25 @@
 
 #include "cluster/backup/chain.h"
 
+/* A backup with a later time than this is *in the future*. The cluster's clock dates it, and that may be ahead of ours. */
+static inline uint64_t backup_horizon(uint64_t now_ns)
+{
+    return now_ns + 24 * 3600 * UINT64_C(1000000000);
+}
+
 struct backup_file {
     char *name; /* relative to the directory */
     uint64_t bytes;
     bool cut;      /* truncated: its end is missing */
     bool has_gaps; /* stream.h; it is never a base */
+    bool misdated; /* it is in the future, and one that is not has a later state of its cluster */
     bool checked;  /* verify.h has run, and has set damage */
     char *damage;  /* the first error, with the file's path; NULL: none */
     struct backup_head head;
 };
+
+/* It orders the states of a cluster without a clock. */
+uint64_t backup_writes(const struct backup_file *f);
 
 struct backup_dir {
     char *dir;
@@ -52,7 +62,8 @@ NODISCARD int backup_dir_lock(struct backup_dir *s, struct errmsg *msg);
 /* Treats truncated files and those with gaps as complete from now on: for a restore that skips damage. */
 void backup_dir_accept_cut(struct backup_dir *s);
 
-/* The newest complete backup with this name prefix (NULL: any) and of this cluster (0: any). */
+/* The newest complete backup with this name prefix (NULL: any) and of this cluster (0: any).
+ * A misdated one is the last resort. */
 struct backup_file *backup_dir_newest(const struct backup_dir *s, const char *name,
                                       uint64_t cluster);
 bool backup_dir_has_several_clusters(const struct backup_dir *s);

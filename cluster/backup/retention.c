@@ -42,15 +42,6 @@ static void keep(GHashTable *kept, struct backup_file *f, const char *reason)
         g_hash_table_insert(kept, f, (char *)reason);
 }
 
-/* It orders the states of a cluster without a clock. */
-static uint64_t writes_of(const struct backup_file *f)
-{
-    uint64_t sum = 0;
-    for (unsigned i = 0; i < f->head.shards; i++)
-        sum += f->head.counter[i];
-    return sum;
-}
-
 /* Those of a cluster without gaps, oldest first. */
 static GPtrArray *list_cluster(const struct backup_dir *s, uint64_t cluster)
 {
@@ -71,7 +62,7 @@ static void keep_first(const struct backup_dir *s, struct backup_file **files, g
 {
     struct backup_file *earliest = NULL;
     for (guint i = 0; i < n; i++) {
-        if ((earliest && writes_of(files[i]) >= writes_of(earliest)) ||
+        if ((earliest && backup_writes(files[i]) >= backup_writes(earliest)) ||
             backup_dir_depth(s, files[i]) == 0)
             continue;
         if (!earliest)
@@ -104,7 +95,7 @@ static void keep_latest_state(const struct backup_dir *s, const GPtrArray *of_cl
     struct backup_file *latest = NULL;
     for (guint i = of_cluster->len; i-- > 0;) {
         struct backup_file *f = of_cluster->pdata[i];
-        if ((!latest || writes_of(f) > writes_of(latest)) && backup_dir_depth(s, f) > 0)
+        if ((!latest || backup_writes(f) > backup_writes(latest)) && backup_dir_depth(s, f) > 0)
             latest = f;
     }
     if (latest)
@@ -117,7 +108,7 @@ static void keep_of_cluster(const struct backup_dir *s, uint64_t cluster,
                             const struct retention_rules *rules, uint64_t now_ns, GHashTable *kept)
 {
     g_autoptr(GPtrArray) files = list_cluster(s, cluster);
-    const uint64_t horizon = retention_horizon(now_ns);
+    const uint64_t horizon = backup_horizon(now_ns);
     for (enum snapshot_period p = PERIOD_MONTH; p >= PERIOD_DAY; p--) {
         keep_periods(s, files, p, rules->periods[p], UINT64_MAX, kept);
         keep_periods(s, files, p, rules->periods[p], horizon, kept);

@@ -9,12 +9,6 @@
 #include "cluster/backup/directory.h"
 #include "cluster/base/proto/snapshot.h"
 
-/* A backup with a later time than this is *in the future*. The cluster's clock dates it, and that may be ahead of ours. */
-static inline uint64_t retention_horizon(uint64_t now_ns)
-{
-    return now_ns + 24 * 3600 * UINT64_C(1000000000);
-}
-
 /* The base of a backup that follows `previous` at this time. It is `previous` or lies in its chain; if that is broken,
  * it is `previous`. NULL: a full backup is due. */
 struct backup_file *retention_tiered_base(const struct backup_dir *s, struct backup_file *previous,

@@ -148,10 +148,9 @@ static struct backup_file *find_previous(const struct backup_dir *s, uint64_t cl
     if (snapshot)
         return find_newest(s, cluster, snapshot->time, false);
     struct backup_file *newest = find_newest(s, cluster, UINT64_MAX, false);
-    struct backup_file *past = find_newest(s, cluster, retention_horizon(clock_wall_ns()), false);
+    struct backup_file *past = find_newest(s, cluster, backup_horizon(clock_wall_ns()), false);
     if (past != newest)
-        (void)ctl_error("backup: warning: %s is dated in the future, so a restore takes it for the "
-                        "newest; check the clocks",
+        (void)ctl_error("backup: warning: %s is dated in the future; check the clocks",
                         newest->name);
     return past ? past : newest;
 }

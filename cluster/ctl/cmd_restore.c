@@ -135,9 +135,15 @@ static void warn_of_unusable(const struct backup_dir *s, const struct backup_fil
         (void)ctl_error("restore: %s; it cannot be used", (char *)bad->pdata[i]);
     for (guint i = s->files->len; i-- > 0 && s->files->pdata[i] != chosen;) {
         const struct backup_file *f = s->files->pdata[i];
-        if ((f->cut || f->has_gaps) && (!g->at || g_str_has_prefix(f->name, g->at)))
+        if (g->at && !g_str_has_prefix(f->name, g->at))
+            continue;
+        if (f->cut || f->has_gaps)
             (void)ctl_error("restore: %s/%s %s; only --skip-damaged can use it", s->dir, f->name,
                             f->cut ? "is truncated" : "has gaps");
+        else if (f->misdated)
+            (void)ctl_error(
+                "restore: skipping %s, which is dated in the future but has an earlier state",
+                f->name);
     }
 }
 

@@ -48,7 +48,10 @@ static bool warn_of_unusable(const struct server *s, const struct backup_dir *di
         if (s->options.at && !g_str_has_prefix(f->name, s->options.at))
             continue;
         g_autofree char *problem =
-            g_strdup_printf("%s/%s %s", dir->dir, f->name, f->cut ? "is truncated" : "has gaps");
+            g_strdup_printf("%s/%s %s", dir->dir, f->name,
+                            f->cut        ? "is truncated"
+                            : f->has_gaps ? "has gaps"
+                                          : "is dated in the future but has an earlier state");
         warn(s, problem, "only its whole name in at= mounts it");
         warned = true;
     }

@@ -60,7 +60,7 @@ static struct backup_file *back_up(struct calendar *c, uint64_t cluster, uint64_
     for (unsigned i = 0; i < c->dir.files->len; i++) {
         struct backup_file *f = file_at(c, i);
         if (f->head.cluster == cluster && !f->has_gaps &&
-            f->head.time_ns <= retention_horizon(time_ns))
+            f->head.time_ns <= backup_horizon(time_ns))
             base = f;
     }
     base = base ? retention_tiered_base(&c->dir, base, time_ns) : NULL;
