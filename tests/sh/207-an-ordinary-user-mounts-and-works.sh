@@ -36,6 +36,6 @@ as raftfs -o "log=$T/home/backup.log,backup=$T/home/b,key=$T/home/key" "$T/home/
 expect_restart
 as raftfs --restart "$T/home/mnt" || fail "restart"
 same "$(as cat "$T/home/mnt/f")" mine "the backup's content"
-as umount "$T/home/mnt" || as fusermount3 -u "$T/home/mnt" || fail "unmount the backup"
+as fusermount3 -u "$T/home/mnt" || fail "unmount the backup"
 gone() { ! pgrep -u nobody -f -- "^raftfs.*$T/" >/dev/null; }
 wait_for 15 gone || fail "a daemon of nobody is left"
