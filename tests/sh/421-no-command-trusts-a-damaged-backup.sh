@@ -33,7 +33,7 @@ expect_fail raftfsctl backup prune --keep 1 new/b -- "$damaged is damaged"
 same "$(count new/b)" 3 "backups after the refusal"
 expect_fail raftfsctl backup verify new/b -- "${part##*/} cannot be restored"
 mkdir headless && cp new/b/*.* headless && damage "headless/${damaged##*/}" 30
-expect_fail raftfsctl backup prune --keep 1 headless -- "nothing was removed"
+expect_fail raftfsctl backup prune --keep 1 headless -- "headless/${damaged##*/} is damaged"
 same "$(count headless 2>/dev/null)" 2 "backups beside one that cannot be opened"
 
 say "nothing builds on it without a word"
