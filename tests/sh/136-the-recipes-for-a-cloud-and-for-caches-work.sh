@@ -21,10 +21,11 @@ export RCLONE_CONFIG=/dev/null RCLONE_CONFIG_CLOUD_TYPE=alias RCLONE_CONFIG_CLOU
 cluster_start 1
 raftfsctl backup newkey - >backup.key || fail "newkey"
 
-say "only finished files are copied, night after night"
+say "only finished backups are copied, night after night"
 for night in 1 2 3; do
     ctl put 9:night $night && ctl backup --key backup.key safe >/dev/null || fail "backup"
     echo $night | tee safe/unfinished >safe/verified
+    cp backup.key safe/stray.key
     follow rclone-up || fail "night $night"
 done
 same "$(ls bucket/backups/kv)" "$(find safe -name '*Z.*' -printf '%f\n' | sort)" "the files"
