@@ -302,6 +302,39 @@ TEST(an_item_that_fails_for_a_hidden_path_does_not_fail_the_next)
     rig_end(&g);
 }
 
+TEST(a_path_that_a_failed_command_only_prints_gets_no_advice)
+{
+    begin_outside_tmp();
+    put_program("@D/data/bots", "a\n");
+    static const char *const specs[] = {
+        "map: echo \"bad record: GET /etc/x and /home/ann 404\" >&2; exit 3",
+        "map: echo '</html>' >&2; exit 3",
+        "map: echo bad record: @D/data/bots >&2; exit 3",
+        "map: echo GET @D/data/bots 404 Not Found >&2; exit 3",
+        "map: echo GET @D/data/bots >&2; cat none",
+        "map: grep @D/data/bots",
+        "map: cat none\nenv: PAGE=@D/data/bots",
+    };
+    for (size_t i = 0; i < ARRAY_LEN(specs); i++)
+        assert_string_equal(remedy_of(specs[i]), "");
+    rig_end(&g);
+}
+
+TEST(a_silent_failure_gets_advice_only_for_a_path_that_the_user_could_see)
+{
+    for (unsigned in_tmp = 0; in_tmp < 2; in_tmp++) {
+        in_tmp ? begin() : begin_outside_tmp();
+        put_program("@D/table", "a\n");
+        put_program("@D/closed/table", "a\n");
+        T_OK(chmod(expand("@D/closed"), 0700));
+        expect_cure("map: test -e @D/table", "@D/table");
+        assert_string_equal(remedy_of("map: test -e @D/none"), "");
+        if (geteuid() == 0)
+            assert_string_equal(remedy_of("map: test -e @D/closed/table"), "");
+        rig_end(&g);
+    }
+}
+
 TEST(other_failures_get_no_such_advice)
 {
     begin();
