@@ -149,11 +149,18 @@ static void tell_missing(const struct task *t, const char *command)
         task_send(TASK_MISSING, bytes_str(paths->pdata[i]));
 }
 
+static void tell_hidden(const GPtrArray *paths)
+{
+    for (guint i = 0; paths && i < paths->len; i++)
+        task_send(TASK_HIDDEN, bytes_str(paths->pdata[i]));
+}
+
 static bool tell_tripped(void)
 {
     g_autoptr(GPtrArray) paths = tripwires_find_tripped();
     for (guint i = 0; paths && i < paths->len; i++)
         task_send(TASK_MISSING, bytes_str(paths->pdata[i]));
+    tell_hidden(paths);
     return paths != NULL;
 }
 
@@ -183,6 +190,7 @@ int task_judge(struct task *t, const char *command, const char *input, int statu
     if (t->sample || pipe_guard_succeeded(t->spec, status))
         return task_check_tripwires(t); /* a sample may break off anywhere */
     const bool has_tripped = tell_tripped();
+    tell_hidden(tripwires_unwatched());
     tell_missing(t, command);
     tripwires_reset(); /* for the next item */
     const char *at = input ? " at " : "", *file = input ? input : "";

@@ -86,6 +86,9 @@ enum task_frame {
     TASK_CHECKPOINT = 'v',
     TASK_DONE = 'k',     /* u64 digest of the map output */
     TASK_MISSING = 'm',  /* a path that the failed command names and this machine lacks */
+    /* A path that the spec names, the user could see on the node, and the task's root hides. The command has looked
+     * for it, or no tripwire can tell. */
+    TASK_HIDDEN = 'h',
     /* i32 exit code of the command (-1: none), i32 signal (0: none), u8 fatal, text */
     TASK_FAILED = 'x',
 };
@@ -99,7 +102,7 @@ enum task_item {
 
 #define TASK_CHECK_BYTES     KIB(256) /* of each file that `raftfs-task check` gets, at least */
 #define TASK_CHECK_ERROR     "error      " /* begins a line of its output that reports a fault */
-#define TASK_MISSING_MAX     20       /* frames of a task */
+#define TASK_MISSING_MAX     20       /* frames of a task, also of TASK_HIDDEN */
 #define TASK_EMPTY_COUNTER   "raftfs\tskipped-empty-values"
 #define TASK_SKIPPED_COUNTER "raftfs\tskipped-records"
 #define TASK_UNFINISHED_COUNTER "raftfs\tskipped-unfinished-records"

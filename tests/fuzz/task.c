@@ -19,6 +19,7 @@ void attempt_count(struct attempt *a UNUSED, struct bytes name, uint64_t value U
 void fuzz_one(struct bytes in)
 {
     struct attempt a = {.missing = g_ptr_array_new_with_free_func(g_free),
+                        .hidden = g_ptr_array_new_with_free_func(g_free),
                         .skipped = g_byte_array_new()};
     struct process p = {.a = &a, .frames = g_byte_array_new()};
 
@@ -33,6 +34,7 @@ void fuzz_one(struct bytes in)
     enc_finish(&p.columns);
     enc_finish(&a.journal.report);
     g_ptr_array_unref(a.missing);
+    g_ptr_array_unref(a.hidden);
     g_byte_array_unref(a.skipped);
 }
 
@@ -54,6 +56,7 @@ void fuzz_seeds(void)
     fuzz_seed(enc_view(&e));
     enc_reset(&e);
     add(&e, TASK_MISSING, "/a/m.py", 7);
+    add(&e, TASK_HIDDEN, "/a/m.py", 7);
     add(&e, TASK_SKIPPED, "a bad record", 12);
     add(&e, TASK_FAILED, "\1\0\0\0\0\0\0\0\1exit status 1", 22);
     fuzz_seed(enc_view(&e));

@@ -72,7 +72,7 @@ bool attempt_may_be_allowed(const struct attempt *a, const char *path)
 
 static bool is_withheld(struct attempt *a, const struct wanted_path *w, const char *errors)
 {
-    if (is_in_own_dir(a, w->path) || is_secret(a, w->path))
+    if (!w->has_evidence || is_in_own_dir(a, w->path) || is_secret(a, w->path))
         return false;
     const enum shown shown = attempt_shows(a, w->path);
     if (shown != SHOWN_NOT)
@@ -124,6 +124,7 @@ static void advise_paths(struct attempt *a, const char *errors, struct advice *d
     g_autoptr(GArray) all =
         wanted_paths_find(&(struct failed_command){.text = command ? command : "",
                                                    .missing = a->missing,
+                                                   .hidden = a->hidden,
                                                    .env = a->spec->env,
                                                    .errors = errors});
     add_paths(a, all, true, errors, d); /* The first one is named. */

@@ -379,6 +379,7 @@ static void attempt_forget_task(struct attempt *a)
     attempt_forget_journal(a);
     g_array_set_size(a->counters, 0);
     g_ptr_array_set_size(a->missing, 0);
+    g_ptr_array_set_size(a->hidden, 0);
     g_byte_array_set_size(a->skipped, 0);
     g_clear_pointer(&a->scratch, g_free);
     g_clear_pointer(&a->spill, g_free);
@@ -464,6 +465,7 @@ int attempt_start(struct mr_service *s, struct fork_server *fork_server,
     a->file_fd = -1;
     a->cancel.fd = -1;
     a->missing = g_ptr_array_new_with_free_func(g_free);
+    a->hidden = g_ptr_array_new_with_free_func(g_free);
     a->skipped = g_byte_array_new();
     a->counters = g_array_new(FALSE, FALSE, sizeof(struct counter));
     pthread_mutex_init(&a->lock, NULL);
@@ -490,6 +492,7 @@ void attempt_destroy(struct attempt *a)
     input_shm_destroy(a->shm);
     g_array_unref(a->counters);
     g_ptr_array_unref(a->missing);
+    g_ptr_array_unref(a->hidden);
     g_byte_array_unref(a->skipped);
     hand_over_destroy(a->over);
     g_free(a->job);

@@ -63,6 +63,7 @@ struct attempt {
     struct bytes headings;
     struct bytes map_header;  /* for a reduce (mr/service/header_row.h); or none */
     GPtrArray *missing;       /* TASK_MISSING's paths */
+    GPtrArray *hidden;        /* TASK_HIDDEN's */
     GByteArray *skipped;      /* TASK_SKIPPED's text */
     char name[TASK_NAME_MAX]; /* m-00017 */
     int file_fd;              /* spill to write or sections to merge; -1 */

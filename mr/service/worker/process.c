@@ -246,6 +246,8 @@ static void take_frame(struct process *p, enum task_frame type, struct bytes b)
         a->end.digest = get_le64(b.p);
     } else if (type == TASK_MISSING && b.n && a->missing->len < TASK_MISSING_MAX) {
         g_ptr_array_add(a->missing, g_strndup((const char *)b.p, b.n));
+    } else if (type == TASK_HIDDEN && b.n && a->hidden->len < TASK_MISSING_MAX) {
+        g_ptr_array_add(a->hidden, g_strndup((const char *)b.p, b.n));
     } else if (type == TASK_SKIPPED && a->skipped->len < SKIPPED_BYTES_MAX) {
         g_byte_array_append(a->skipped, b.p, (guint)b.n);
     } else if (type == TASK_HEADER && p->header.n + b.n <= TASK_HEADINGS_MAX) {

@@ -9,9 +9,10 @@
 /* What the C library, shells and interpreters say. */
 #define SAYS_WRITE "read-only file system|directory nonexistent|cannot (create|touch)"
 #define SAYS_MISSING                                                                               \
-    "no such file|not found|not exist|(cannot|can't|unable to) (open|find|access|locate)|no "      \
-    "module named"
-#define A_PATH "(?|'(/[^']+)'|\"(/[^\"]+)\"|(?<![^\\s=(`])(/[^\\s:'\"`,;()]+))"
+    "no such file|(?<!404 )not found|not exist|no module named|"                                   \
+    "(cannot|can't|unable to) (open|find|access|locate)"
+#define SAYS_NO_PROGRAM "(?m): (command )?not found$|^\\S*env: .*no such file"
+#define A_PATH          "(?|'(/[^']+)'|\"(/[^\"]+)\"|(?<![^\\s=(`])(/[^\\s:'\"`,;()]+))"
 
 /* The rest of a URL, and the sockets of bash and gawk. */
 #define NO_FILE "^/(/|dev/(tcp|udp)/|inet[46]?/)"
@@ -46,6 +47,7 @@ static void add(GArray *all, const char *path, struct wanted_path w)
                    (w.is_written && path_is_within(old->path, canonical)) ||
                    (old->is_pattern && path_is_within(canonical, old->path));
         old->is_reported |= is_known && w.is_reported;
+        old->has_evidence |= is_known && w.has_evidence;
         old->is_written |= is_known && w.is_written;
     }
     if (is_known || all->len == WANTED_MAX)
@@ -72,8 +74,12 @@ static void add_word(GArray *all, const struct failed_command *c, const char *wo
     /* Such as a pattern of awk or sed. */
     if (g_str_has_suffix(word, "/") && !is_reported)
         return;
+    const bool is_named = strstr(c->text, word);
+    /* The complaint names the link or the script, not what that lacks. */
+    const bool has_evidence = !is_named && matches(SAYS_MISSING, c->errors);
     add(all, path,
-        (struct wanted_path){.from = strstr(c->text, word) ? WANTED_BY_COMMAND : WANTED_BY_PROGRAM,
+        (struct wanted_path){.from = is_named ? WANTED_BY_COMMAND : WANTED_BY_PROGRAM,
+                             .has_evidence = has_evidence,
                              .is_reported = is_reported,
                              .is_written = matches(redirection, c->text),
                              .is_pattern = is_pattern});
@@ -97,18 +103,22 @@ static void add_errors(GArray *all, const char *errors)
         }
         if (last && !matches(NO_FILE, last))
             add(all, last,
-                (struct wanted_path){
-                    .from = WANTED_BY_ERRORS, .is_reported = true, .is_written = is_written});
+                (struct wanted_path){.from = WANTED_BY_ERRORS,
+                                     .is_reported = true,
+                                     .has_evidence = true,
+                                     .is_written = is_written});
     }
 }
 
-static void add_env(GArray *all, const GPtrArray *env)
+static void add_env(GArray *all, const GPtrArray *env, bool lacks_program)
 {
     for (guint i = 0; i < env->len; i++) {
         g_auto(GStrv) parts = g_strsplit_set(env->pdata[i], "=:", 0);
+        const bool was_searched = lacks_program && g_str_has_prefix(env->pdata[i], "PATH=");
         for (char **part = parts; *part; part++)
             if (**part == '/' && !matches(NO_FILE, *part))
-                add(all, *part, (struct wanted_path){.from = WANTED_BY_ENV});
+                add(all, *part,
+                    (struct wanted_path){.from = WANTED_BY_ENV, .has_evidence = was_searched});
     }
 }
 
@@ -128,7 +138,12 @@ GArray *wanted_paths_find(const struct failed_command *c)
     }
     add_errors(all, c->errors);
     if (matches(SAYS_MISSING, c->errors))
-        add_env(all, c->env);
+        add_env(all, c->env, matches(SAYS_NO_PROGRAM, c->errors));
+    for (guint i = 0; i < all->len; i++) {
+        struct wanted_path *w = &g_array_index(all, struct wanted_path, i);
+        for (guint k = 0; k < c->hidden->len; k++)
+            w->has_evidence |= g_str_equal(w->path, c->hidden->pdata[k]);
+    }
     return all;
 }
 

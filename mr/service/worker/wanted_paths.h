@@ -15,6 +15,8 @@ struct wanted_path {
     char *path; /* absolute and canonical */
     enum wanted_from from;
     bool is_reported; /* standard error names it */
+    /* An access has failed, or the node has the path and hides it. Otherwise it may be mere text. */
+    bool has_evidence;
     bool is_written;
     bool is_pattern; /* the command names files in it by a wildcard or a variable */
 };
@@ -22,6 +24,7 @@ struct wanted_path {
 struct failed_command {
     const char *text;
     const GPtrArray *missing; /* the paths that it names, and its task has not found */
+    const GPtrArray *hidden;  /* canonical; see TASK_HIDDEN */
     const GPtrArray *env;     /* of the spec: NAME=VALUE */
     const char *errors;
 };

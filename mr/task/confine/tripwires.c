@@ -20,7 +20,8 @@ struct wire {
     char *link; /* at or above it; several wires may share one */
 };
 
-static GArray *wires; /* of this process; NULL: none */
+static GArray *wires;        /* of this process; NULL: none */
+static GPtrArray *unwatched; /* likewise */
 
 static struct wire *wire_at(guint i)
 {
@@ -97,8 +98,13 @@ static bool is_apart(const GPtrArray *view, const char *link)
 
 static void choose(const GPtrArray *view, const char *path, const char *link)
 {
-    if (!is_apart(view, link) || !may_exist(path, LINKS_MAX))
+    if (!may_exist(path, LINKS_MAX))
         return;
+    if (!is_apart(view, link)) {
+        unwatched = unwatched ? unwatched : g_ptr_array_new();
+        g_ptr_array_add(unwatched, g_strdup(path));
+        return;
+    }
     if (!wires)
         wires = g_array_new(FALSE, FALSE, sizeof(struct wire));
     g_array_append_vals(wires, &(struct wire){g_strdup(path), g_strdup(link)}, 1);
@@ -170,6 +176,11 @@ GPtrArray *tripwires_find_tripped(void)
         g_ptr_array_add(paths, wire_at(i)->path);
     }
     return paths;
+}
+
+const GPtrArray *tripwires_unwatched(void)
+{
+    return unwatched;
 }
 
 void tripwires_reset(void)

@@ -23,3 +23,5 @@ NODISCARD int tripwires_lay(struct errmsg *msg);
 /* The paths that were looked for since the wires were laid or reset. NULL: none; else g_ptr_array_unref. */
 GPtrArray *tripwires_find_tripped(void);
 void tripwires_reset(void);
+/* The paths that exist, but could get no wire, such as those in /tmp. NULL: none. */
+const GPtrArray *tripwires_unwatched(void);
