@@ -148,6 +148,22 @@ TEST(a_quota_that_gets_a_limit_for_users_keeps_its_own_and_is_counted_by_owner)
     pair_end(&p);
 }
 
+TEST(a_new_limit_holds_in_a_subdirectory_only_once_the_count_has_reached_it)
+{
+    struct pair p = pair_begin();
+    fs_ino top = make_dir(p.a.v, FS_ROOT, "home"), home = make_dir(p.a.v, top, "ann");
+    let_walk(p.a.v, false);
+    let_walk(p.b.v, false);
+    T_OK(set_limit(p.a.v, top, USER_BYTES, "32K"));
+    T_ERRNO(EDQUOT, try_save(p.a.v, top, "a", &ann, KIB(48)));
+    T_OK(try_save(p.a.v, home, "b", &ann, KIB(48)));
+    await_walks(p.a.v);
+    assert_int_equal(used_of(p.a.v, top, ann.uid).bytes, KIB(48));
+    T_ERRNO(EDQUOT, try_save(p.a.v, home, "c", &ann, 1));
+    audit(p.k);
+    pair_end(&p);
+}
+
 TEST(no_row_is_left_of_a_quota_that_is_removed)
 {
     struct pair p = pair_begin();
