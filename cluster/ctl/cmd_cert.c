@@ -22,9 +22,8 @@
 #include "cluster/setup/mount_table.h"
 #include "fs/salvage/path_inodes.h"
 
-#define DAY_S         86400
-#define LEVEL_POLL_US 100000
-#define LOOKUP_MS     2000
+#define DAY_S     86400
+#define LOOKUP_MS 2000
 
 static const char *role_of(const struct tls_cert *c)
 {
@@ -150,25 +149,15 @@ static int apply_ranges(const struct limits *l, struct tls_peer *p)
                             : parse_ranges("--gids", l->gids ? l->gids : l->uids, &p->gids);
 }
 
-/* An older node would refuse the certificate, so its guest could not fail over. A new cluster needs a moment to
- * reach its level. False: the error was printed. */
+/* An older node would refuse the certificate, so its guest could not fail over. False: the error was printed. */
 static bool nodes_accept(struct ctl *ctl, const struct tls_peer *is)
 {
     if (is->uids.n == 0)
         return true;
-    const uint64_t deadline_ns = clock_deadline(ctl->timeout_s * UINT64_C(1000));
     struct client *CLEANUP(client_destroy) c = ctl_connect(ctl, true);
     if (!c)
         return ctl_error("cert add: --uids needs the running cluster"), false;
-    while (client_level(c) < LEVEL_11 && clock_mono_ns() < deadline_ns &&
-           client_probe(c, ctl->timeout_s * 1000, NULL) == 0)
-        g_usleep(LEVEL_POLL_US);
-    if (client_level(c) >= LEVEL_11)
-        return true;
-    (void)ctl_error("cert add: --uids needs feature level %u, but the cluster is at %u; "
-                    "`raftfsctl upgrade` shows why",
-                    LEVEL_11, client_level(c));
-    return false;
+    return ctl_has_level(ctl, c, LEVEL_11, "cert add: --uids");
 }
 
 /* A directory or users make it a guest, which gets no keys, so that it can be held to them. */
