@@ -33,6 +33,13 @@ say "a node that has joined stays where it is, also one that was set up by hand"
 expect_fail init_with 1 2 4 -- "node address n3 10.0.0.4:7001"
 rm /srv/raftfs/n3.joined
 expect_fail init_with 1 2 4 -- "n3 has run at 10.0.0.3:7001"
+
+say "also if that node is down, and the leader has never heard from it"
+for k in 1 2; do wait_for 60 on $k grep -rqaF keys/n3 /disk/n$k/wal || fail "n3 does not report its keys"; done
+on 3 systemctl stop raftfsd@n3 && on 2 systemctl stop raftfsd@n2 && on 1 systemctl restart raftfsd@n1 &&
+    on 2 systemctl start raftfsd@n2 || fail "restart"
+ctl put 1:k later || fail "put"
+expect_fail init_with 1 2 4 -- "n3 has run at 10.0.0.3:7001"
 same "$(on 4 'ls /srv/raftfs /disk | xargs')" "/disk: /srv/raftfs:" "the files of machine 4"
 
 say "another machine's address is mistyped, and its firewall drops what the node sends"
