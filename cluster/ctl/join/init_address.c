@@ -3,20 +3,29 @@
 
 #include <stdio.h>
 #include "cluster/base/clock.h"
+#include "cluster/base/proto/client_cert.h"
 #include "cluster/ctl/node_cmd.h"
+#include "cluster/survey/records.h"
 
 #define TIMEOUT_S 30
+
+/* A node reports its keys within seconds of its start. Its progress shows earlier, but a new leader forgets that. */
+static bool has_run(const struct homes *now, uint32_t id)
+{
+    g_autofree char *keys = g_strdup_printf(HELD_KEYS_RECORD, id);
+    const struct member *member = member_find(&now->members.reply, id);
+    return member && (member->match > 0 || record_list_find(&now->records, keys));
+}
 
 /* It may have been set up by hand, which leaves no note here. */
 static int check_unseen(struct node_cmd *c, uint32_t id, const char *address)
 {
-    struct members m CLEANUP(members_finish) = {0};
+    struct homes now CLEANUP(homes_finish) = {0};
     struct errmsg msg;
-    if (members_ask(c->client, c->deadline_ns, &m, &msg) < 0)
+    if (node_look(c, &now, &msg) < 0)
         return ctl_error("init: %s", msg.text);
-    const struct member *member = member_find(&m.reply, id);
-    const char *known = members_address(&m, id);
-    if (member && member->match > 0 && !g_str_equal(known, address))
+    const char *known = members_address(&now.members, id);
+    if (has_run(&now, id) && !g_str_equal(known, address))
         return ctl_error("init: n%u has run at %s; `raftfsctl node address` moves it with its data",
                          id, known);
     return CTL_OK;
