@@ -38,6 +38,7 @@ struct conn {
     struct peer *peer;   /* the member at the other end (dialed: as expected); NULL: a client */
     uint64_t opened_at;  /* tick */
     uint64_t serial;     /* of a member's hello, higher in each that its process sends; 0: not told */
+    uint64_t replaces;   /* token of the link that stays until peer_confirm; else 0 */
     unsigned n_requests; /* waiting here for an answer */
     GList *link;         /* in node.conn_list */
     uint64_t machine;    /* net_peer */

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/link/peer.h"
+#include "cluster/base/level.h"
 #include "cluster/node/link/ask.h"
 #include "cluster/node/link/conn.h"
 #include "cluster/node/link/forward.h"
@@ -268,6 +269,12 @@ static bool runs_already(const struct peer *p, const struct node *n, const struc
     return p->link && p->started < h->started && n->now - p->heard_at <= n->config.election_ticks;
 }
 
+int peer_mistaken(const struct conn *c, uint32_t found, struct errmsg *msg)
+{
+    return errmsg_set(msg, -ERR_WRONG_CLUSTER, "expected node %u at %s, found node %u", c->peer->id,
+                      c->peer->address, found);
+}
+
 static int check_member(struct conn *c, const struct msg_hello *h, struct peer **ret,
                         struct errmsg *msg)
 {
@@ -292,8 +299,7 @@ static int check_member(struct conn *c, const struct msg_hello *h, struct peer *
         return errmsg_set(msg, -ERR_WRONG_CLUSTER, "node %u is not a member of this cluster",
                           h->node);
     if (c->peer && c->peer != p)
-        return errmsg_set(msg, -ERR_WRONG_CLUSTER, "expected node %u at %s, found node %u",
-                          c->peer->id, c->peer->address, h->node);
+        return peer_mistaken(c, h->node, msg);
     bool known = p->incarnation && !is_guest(p);
     if ((logged && logged != h->incarnation) || (known && p->incarnation != h->incarnation)) {
         p->admission.refused = true;
@@ -340,6 +346,26 @@ static void link_up(struct peer *p, struct conn *c)
     reroute_link_up(c);
 }
 
+/* Below level 11 a dialer says hello to whichever member answers, and only then refuses the wrong one. On a
+ * link that it wants, it asks for the time at its next tick (member/clocks.h). */
+static bool may_be_astray(const struct conn *c, const struct peer *p, const struct msg_hello *h)
+{
+    return !c->dialed && c->purpose == HELLO_MAIN && c->level < LEVEL_11 && p->link &&
+           p->started == h->started;
+}
+
+bool peer_confirm(struct conn *c)
+{
+    const struct conn *link = c->peer->link;
+    if (link && link->token != c->replaces) {
+        conn_close(c, LOG_DEBUG, "there is another link by now");
+        return false;
+    }
+    c->replaces = 0;
+    link_up(c->peer, c);
+    return true;
+}
+
 static int greet_client(struct conn *c, const struct msg_hello *h, struct errmsg *msg)
 {
     if (c->peer)
@@ -383,12 +409,15 @@ int peer_greet(struct conn *c, const struct msg_hello *h, struct errmsg *msg)
         if (!is_guest(p))
             incarnations_save(n);
     }
+    if (may_be_astray(c, p, h))
+        c->replaces = p->link->token;
     p->started = h->started;
     p->heard_at = n->now;
     c->role = ROLE_NODE;
     c->peer = p;
     c->greeted = true;
-    link_up(p, c);
+    if (!c->replaces)
+        link_up(p, c);
     return 0;
 }
 

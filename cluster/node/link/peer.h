@@ -103,6 +103,11 @@ const char *peer_address(const struct node *n, const struct peer *p, bool by_fil
 
 /* A hello arrived on c: 0 and c is greeted, or an error with text for both sides. */
 NODISCARD int peer_greet(struct conn *c, const struct msg_hello *hello, struct errmsg *msg);
+/* c was dialed for its peer, and has reached the node `found`: -ERR_WRONG_CLUSTER with text. */
+int peer_mistaken(const struct conn *c, uint32_t found, struct errmsg *msg);
+/* The dialer uses c, which has c->replaces, so c becomes the link. False: another one has come meanwhile,
+ * and c is closed. */
+bool peer_confirm(struct conn *c);
 void peer_closed(struct conn *c);
 /* A member sent a status that answers no request: it refuses this node (ERR_REMOVED, ERR_LOCKED,
  * ERR_WRONG_CLUSTER), or complains, and has logged why. */

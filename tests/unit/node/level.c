@@ -343,3 +343,38 @@ TEST(a_hold_counts_before_it_is_committed)
 }
 
 T_MAIN()
+
+/* The running process of node 1 seems to dial node 3 again. */
+static struct test_client *second_dial(struct cluster *c)
+{
+    char text[LEVELS_TEXT_MAX];
+    const struct net_peer peer = {.role = ROLE_NODE, .node = 1, .text = "a second dial"};
+    const struct msg_hello hello = {
+        .protocol = HELLO_PROTOCOL,
+        .cluster = CLUSTER_ID,
+        .node = 1,
+        .incarnation = c->nodes[0].incarnation,
+        .started = c->nodes[0].node->started_wall_ns,
+        .software = levels_say(&(struct levels){LEVEL_FIRST, LEVEL_OLDEST, LEVEL_OLDEST}, text)};
+    struct test_client *k = client_raw(c, 3, &peer);
+    struct enc e = {0};
+    FRAME(&e, hello, 0, &hello);
+    client_send(k, &e);
+    return k;
+}
+
+TEST(a_dial_of_the_last_release_replaces_a_link_only_once_it_is_used)
+{
+    struct cluster *c = of_old_nodes(3);
+    struct test_client *astray = second_dial(c), *meant = second_dial(c), *late = second_dial(c);
+    (void)CLIENT_ASK(astray, status, &(struct msg_status){.status = ERR_WRONG_CLUSTER});
+    client_hang_up(astray);
+    cluster_run(c, 5);
+    assert_false(cluster_logged(c, 3, "link node=1 peer=\"a second dial\""));
+    (void)CLIENT_ASK(meant, clock, &(struct msg_clock){.asked = 1});
+    (void)CLIENT_ASK(late, clock, &(struct msg_clock){.asked = 1});
+    EVENTUALLY(c, client_closed(late));
+    assert_true(cluster_logged(c, 3, "link node=1 peer=\"a second dial\""));
+    assert_false(client_closed(meant));
+    cluster_destroy(c);
+}
