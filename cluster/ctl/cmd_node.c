@@ -367,6 +367,30 @@ static int check_new_id(struct node_cmd *c, const struct cluster_init_node *node
     return err == 0 || err == -ERR_NOT_FOUND ? CTL_OK : ctl_error("node: %s", msg.text);
 }
 
+/* Refuses another spelling of a member's address; the leader compares only the text. A node that is
+ * replaced (`old`, else 0) gives up its address by stopping. */
+static int check_addresses(struct node_cmd *c, const struct cluster_init_node *nodes, unsigned n,
+                           uint32_t old)
+{
+    struct members now CLEANUP(members_finish) = {0}, answer CLEANUP(members_finish) = {0};
+    const struct msg_members_reply *r = &now.reply;
+    struct errmsg msg = {""};
+    if (members_ask(c->client, c->deadline_ns, &now, &msg) < 0)
+        return ctl_error("node: %s", msg.text);
+    for (const struct cluster_init_node *node = nodes; node < nodes + n; node++)
+        for (const struct member *m = r->members; m < r->members + r->n_members; m++) {
+            const char *at = members_address(&now, m->node);
+            if (m->roles == 0 || m->node == node->id || g_str_equal(at, node->address) ||
+                !machine_is_same_port(at, node->address))
+                continue;
+            if (m->node != old || members_ask_node(c->client, old, ASK_MS, &answer, &msg) == 0)
+                return ctl_error("node: %s is the address of n%u (%s): %sgive n%u another one",
+                                 node->address, m->node, at,
+                                 m->node == old ? "stop that node first, or " : "", node->id);
+        }
+    return CTL_OK;
+}
+
 /* What can be refused is refused before the old node is removed. */
 static int check_successor(struct node_cmd *c, const struct cluster_init_node *old,
                            const struct cluster_init_node *node, const struct members *m)
@@ -606,6 +630,11 @@ static int node_verb(struct node_cmd *c, int argc, char **argv)
                          "give the new node another one",
                          a.id);
     if (!open_cmd(c))
+        return CTL_FAILED;
+    if (is_address && check_addresses(c, &a, 1, 0) != CTL_OK)
+        return CTL_FAILED;
+    if ((is_add || is_replace) &&
+        check_addresses(c, c->added.nodes, c->added.n, is_replace ? a.id : 0) != CTL_OK)
         return CTL_FAILED;
     if (c->ssh.ssh)
         return add_by_ssh(c, is_replace ? &a : NULL);

@@ -41,6 +41,13 @@ bool machine_is_alias(const char *a, const char *b)
     return false;
 }
 
+bool machine_is_same_port(const char *a, const char *b)
+{
+    const uint16_t port = tcp_address(a).port;
+    return port != 0 && port == tcp_address(b).port &&
+           (machine_is_same(a, b) || machine_is_alias(a, b));
+}
+
 static bool is_own_address(const char *host)
 {
     struct ifaddrs *all;

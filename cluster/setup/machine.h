@@ -23,6 +23,8 @@ NODISCARD int machine_parse(const char *text, struct node_list *list, struct err
 bool machine_is_same(const char *a, const char *b);
 /* The hosts are spelled differently, but have an IP address in common. It may wait for the DNS. */
 bool machine_is_alias(const char *a, const char *b);
+/* The same port of the same host, or of an alias. It may wait for the DNS. */
+bool machine_is_same_port(const char *a, const char *b);
 /* The host is an address of this machine, or its name. Nothing is looked up. */
 bool machine_is_here(const char *address);
 
