@@ -8,6 +8,7 @@ command -v rsync >/dev/null || skip "no rsync"
 cluster_start 1
 await_level cluster
 cluster_mount mnt || fail "mount"
+export RAFTFS_CONF="$T/cluster/admin.conf"
 eval "$(recipe raftfs-tasks.7 roll-back | sed '/^  )/q' | sed 's/^\$ //')"
 ann="mnt/home/ann b"
 limit() { getfattr --only-values -n "raftfs.quota.$1" "$2"; }
@@ -47,3 +48,13 @@ run_job || fail "the job: $(cat mnt/jobs/last-error)"
 say "a mistyped or missing name changes nothing"
 ! roll_back /home mondy 2>/dev/null && ! roll_back /home 2>/dev/null &&
     [ -s "$ann/thesis" ] || fail "it has run"
+
+say "nor does a relative path, or a symbolic link in place of the directory"
+echo new >mnt/home/newer && ln -s home mnt/plain || fail "prepare"
+(cd "$ann" && ! roll_back . monday 2>/dev/null) && [ -s mnt/home/newer ] || fail "it has rolled back all files"
+! roll_back /plain tuesday 2>/dev/null && [ -s mnt/home/newer ] || fail "it has followed the link"
+
+say "nothing is deleted without a new snapshot"
+mkdir mnt/projects && ctl snapshot take before-rollback >/dev/null && echo new >mnt/projects/plan || fail "prepare"
+! eval "$(recipe raftfs-tasks.7 roll-back | sed '1,/^  )/d; s/^\$ //; s/monday/before-rollback/')" 2>/dev/null &&
+    [ -s mnt/projects/plan ] || fail "it has run"
