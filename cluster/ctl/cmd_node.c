@@ -31,6 +31,11 @@
 #define PROGRESS_MS    1000
 #define CONTACT_S      10 /* for the leader to reach a node that was just started */
 
+void node_renew_deadline(struct node_cmd *c)
+{
+    c->deadline_ns = clock_mono_ns() + c->ctl->timeout_s * UINT64_C(1000000000);
+}
+
 static bool open_cmd(struct node_cmd *c)
 {
     if (!ctl_has_conf(c->ctl))
@@ -41,7 +46,7 @@ static bool open_cmd(struct node_cmd *c)
     c->dir = g_path_get_dirname(c->conf);
     if (!c->ctl->timeout_given)
         c->ctl->timeout_s = NODE_TIMEOUT_S;
-    c->deadline_ns = clock_mono_ns() + c->ctl->timeout_s * UINT64_C(1000000000);
+    node_renew_deadline(c);
     c->client = ctl_connect(c->ctl, true);
     return c->client != NULL;
 }
@@ -143,7 +148,7 @@ static int node_vacate(struct node_cmd *c, const char *what)
         (void)ctl_error("node %s %s: %s; run the same command again to continue", what, names,
                         msg.text[0] ? msg.text : err_text(err));
     if (err == 0)
-        c->deadline_ns = clock_mono_ns() + c->ctl->timeout_s * UINT64_C(1000000000);
+        node_renew_deadline(c);
     return err;
 }
 
@@ -324,7 +329,7 @@ static int node_remove_all(struct node_cmd *c)
     node_warn_of_machines(c, &now, NULL, 0);
     int status = c->removed.n > 1 ? vacate_together(c) : CTL_OK;
     for (unsigned i = 0; i < c->removed.n && status == CTL_OK; i++) {
-        c->deadline_ns = clock_mono_ns() + c->ctl->timeout_s * UINT64_C(1000000000);
+        node_renew_deadline(c);
         status = node_remove(c, &(struct cluster_init_node){c->removed.ids[i], ""});
     }
     if (status == CTL_OK) {
@@ -388,6 +393,7 @@ static int check_addresses(struct node_cmd *c, const struct cluster_init_node *n
                                  node->address, m->node, at,
                                  m->node == old ? "stop that node first, or " : "", node->id);
         }
+    node_renew_deadline(c); /* a silent name server may have used it up */
     return CTL_OK;
 }
 
@@ -494,7 +500,7 @@ static int add_by_ssh(struct node_cmd *c, const struct cluster_init_node *old)
             n->is_new = false;
     if (!deploy_check(c->machine, c->conf))
         return CTL_FAILED;
-    c->deadline_ns = clock_mono_ns() + c->ctl->timeout_s * UINT64_C(1000000000);
+    node_renew_deadline(c);
     int status = old ? node_replace(c, old, c->added.nodes) : node_add(c, c->added.nodes);
     if (status == CTL_OK && old)
         printf("If the old node's unit is still enabled, run on its machine: "

@@ -116,6 +116,7 @@ static int add_learners(struct node_cmd *c, const struct homes *now)
     else if (newcomer_zone(now, &all->nodes[0], c->leaving, &c->zone, &msg) < 0 && !c->force)
         return ctl_error("node add n%u: %s", all->nodes[0].id, msg.text);
     warn_of_alias(c, now);
+    node_renew_deadline(c); /* a silent name server may have used it up */
     node_warn_of_machines(c, now, all->nodes, all->n);
     if (all->nodes[0].disk)
         o.machine_nodes = newcomer_machine_nodes(now, all, c->leaving);
@@ -206,7 +207,7 @@ int node_add(struct node_cmd *c, const struct cluster_init_node *first)
     if (status == CTL_OK && c->machine) {
         if (!deploy_join(c->machine))
             return CTL_FAILED;
-        c->deadline_ns = clock_mono_ns() + c->ctl->timeout_s * UINT64_C(1000000000);
+        node_renew_deadline(c);
     }
     if (learners == 0 || c->learner)
         return status;

@@ -27,6 +27,8 @@ struct node_cmd {
     bool full;              /* the one that was added got no vote: group 0 or its zone has enough */
 };
 
+/* The next step gets the whole time limit. */
+void node_renew_deadline(struct node_cmd *c);
 /* homes_look, repeated if the leader goes away in the middle of it. */
 int node_look(struct node_cmd *c, struct homes *now, struct errmsg *msg);
 /* A running node keeps this record itself, so a failure here does no harm. zone NULL: removes it. */
