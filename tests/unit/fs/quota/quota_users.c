@@ -56,6 +56,7 @@ TEST(df_shows_the_owner_what_is_left_of_both_limits)
     T_OK(set_limit(p.a.v, top, USER_FILES, "5"));
     T_OK(try_save(p.a.v, home, "a", &ann, KIB(8)));
     T_OK(try_save(p.a.v, top, "b", &bob, KIB(28)));
+    T_OK(volume_sync(p.a.v)); /* with write-back, the other mount counts only what was sent */
     const struct statvfs s = df(p.b.v, home, ann);
     assert_int_equal(s.f_blocks * s.f_frsize, KIB(32));
     assert_int_equal(s.f_bfree * s.f_frsize, KIB(24));
