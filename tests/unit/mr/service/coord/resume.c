@@ -4,7 +4,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include "mr/service/coord/coord_impl.h"
+#include "mr/service/coord/listing_threads.h"
 #include "mr/work_dir.h"
 
 #define FILES "each: file\ntries: 1\n"
@@ -331,6 +331,39 @@ TEST(its_own_result_is_no_new_input)
     T_OK(rig_submit(&b.g, "x", names_it));
     assert_string_equal(rig_wait(&b.g, "x"), "done");
     expect_refusal(&b, "replaced some of its input");
+    rig_end(&b.g);
+}
+
+/* How many inputs a coordinator finds for the job as its record is now. */
+static unsigned count_inputs(struct batch *b, struct coord *c)
+{
+    struct coord_job j = {.name = bytes_str("x")};
+    const struct search_result *found;
+    T_OK(state_job(&c->state, &c->arena, j.name, &j.rec, &j.version));
+    T_OK(spec_parse("x.job", (const char *)j.rec.spec.p, j.rec.spec.n, &j.spec, NULL));
+    T_EVENTUALLY((found = search_inputs(c, &j, &b->g.who)));
+    spec_destroy(j.spec);
+    T_OK(found->rc);
+    return found->files->len;
+}
+
+/* An incremental job lists its inputs on its own, so a listing may be under way at any resume. */
+TEST(a_resume_uses_no_listing_that_began_before_it)
+{
+    struct batch b;
+    batch_begin(&b, 1);
+    batch_files(&b, 2);
+    run_with_bad_item(&b, FILES SKIP "every: 1h\n", "kept");
+    struct coord slow = {.s = b.g.node[1],
+                         .door = b.g.node[1]->door,
+                         .searches = g_ptr_array_new_with_free_func(search_end)};
+    T_OK(state_init(&slow.state, b.g.client, NULL));
+    assert_int_equal(count_inputs(&b, &slow), 2);
+    batch_save(&b, "new", "new\n");
+    batch_resume(&b, "kept");
+    assert_int_equal(count_inputs(&b, &slow), 3);
+    g_ptr_array_unref(slow.searches);
+    arena_finish(&slow.arena);
     rig_end(&b.g);
 }
 
