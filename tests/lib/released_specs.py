@@ -109,13 +109,19 @@ def seen_once_input_is_closed(job):
 def resumed(spec, want, change=lambda file: None, limits='', **named):
     """A batch of three files with a bad second one. `change` gets the first one before the resume."""
     def resume(job):
-        change(job.parents[1] / job.name / 'a')
         try:
             (job / 'ctl').write_text(f'resume {limits}\n')
         except OSError:
             return FAILS, job.with_name('last-error').read_text('utf-8')
         return outcome(job)
-    return items({'a': '1\n', 'b': 'x\n', 'c': '3\n'}, spec + ' / tries: 1', want, then=resume, **named)
+
+    def change_and_resume(job):
+        # An incremental job lists its inputs again after its first result, and 0.7.0 may give that listing to a resume.
+        if 'every:' in spec:
+            resume(job)
+        change(job.parents[1] / job.name / 'a')
+        return resume(job)
+    return items({'a': '1\n', 'b': 'x\n', 'c': '3\n'}, spec + ' / tries: 1', want, then=change_and_resume, **named)
 
 
 WRITTEN = [

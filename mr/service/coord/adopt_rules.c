@@ -81,7 +81,6 @@ static int outdate_reduces(struct coord *c, const struct coord_job *j)
 
 int adopt_rules(struct coord *c, struct coord_job *j)
 {
-    search_cancel(c, j);
     int rc = 0;
     if (incremental_has_result(j))
         rc = j->spec->each ? outdate_reduces(c, j) : discard_work(c, j);

@@ -25,7 +25,8 @@
 struct search {
     char *name;
     uint64_t epoch;
-    uint32_t uid; /* of the job */
+    uint64_t version; /* of the job's record when it began */
+    uint32_t uid;     /* of the job */
     struct door *door;
     unsigned patience_ms;
     struct arena arena;
@@ -254,6 +255,7 @@ static struct search *search_begin(struct coord *c, const struct coord_job *j,
     struct search *x = g_new0(struct search, 1);
     x->name = g_strndup((const char *)j->name.p, j->name.n);
     x->epoch = j->rec.epoch;
+    x->version = j->version;
     x->uid = j->rec.uid;
     x->door = c->door;
     x->door->refs++;
@@ -349,6 +351,10 @@ const struct search_result *search_inputs(struct coord *c, const struct coord_jo
 {
     bool busy;
     struct search *x = search_find(c, j, &busy);
+    if (x && x->version != j->version) {
+        g_ptr_array_remove(c->searches, x);
+        x = search_find(c, j, &busy);
+    }
     if (x || busy)
         return result_of(c, x, 0);
     return result_of(c, search_begin(c, j, who, NULL), SEARCH_SOON_MS);
@@ -367,12 +373,6 @@ void search_keep_snapshot(struct coord *c, const struct coord_job *j)
 {
     bool busy;
     search_find(c, j, &busy)->snapshot_kept = true;
-}
-
-void search_cancel(struct coord *c, const struct coord_job *j)
-{
-    bool busy;
-    g_ptr_array_remove(c->searches, search_find(c, j, &busy));
 }
 
 void search_turn(struct coord *c)

@@ -32,7 +32,8 @@ struct search_result {
 /* Whether an error of searching or planning is the job's own, so that trying again does not help. */
 bool search_error_lasts(int rc);
 
-/* What was found for a job; it lives until the turn ends. NULL: ask again in the next turn. */
+/* What was found for a job; it lives until the turn ends. NULL: ask again in the next turn. The search
+ * begins again if the job's record has changed, so a resume sees all that its user has done before. */
 const struct search_result *search_inputs(struct coord *c, const struct coord_job *j,
                                           const struct volume_caller *who);
 /* With `snapshot: yes` that first search is of the live files. It makes write-back mounts send what they
@@ -42,8 +43,6 @@ const struct search_result *search_in_snapshot(struct coord *c, const struct coo
                                                const struct volume_caller *who);
 /* The job's record may name that snapshot now. Otherwise it is removed with the search. */
 void search_keep_snapshot(struct coord *c, const struct coord_job *j);
-/* Ends the job's search, if it has one, so that the next begins afresh. */
-void search_cancel(struct coord *c, const struct coord_job *j);
 /* At the end of a turn: ends the searches whose result was taken, and those that the turn did not
  * ask for. */
 void search_turn(struct coord *c);
