@@ -49,7 +49,7 @@ def source_faults():
 
 
 def expected_tests():
-    yield from ("tidy", "lint", "package")
+    yield from ("tidy", "lint")
     tier = {name: line.split()[0] for line in lines("tests/tiers") for name in line.split()[1:]}
     left_out = {"ci-asan": "plain", "ci-plain": "asan"}
     labels = {"unit": ["plain", "asan"], "trace": ["plain", "asan"], "sim": ["plain", "asan"], "threads": ["tsan"], "sh": []}

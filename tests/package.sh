@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # package.sh [RELEASE] - builds the Debian package in a new Debian, installs it into another, and has it compute.
 #
-# RELEASE is bookworm or trixie; by default the one that this machine does not run, so that run.sh --ci covers both.
+# RELEASE is bookworm or trixie; by default the one that this machine does not run, so that run.sh --release covers both.
 # A clone of a git URL is packed by `meson dist`, and cluster/debian/build.sh makes the package of that tarball, with
 # only its build dependencies and this machine's GCC, and without a warning: one build shows that each of the three is whole.
 # In the second Debian are no checkout, no compiler and no network; three nodes start, and an ordinary user counts words.

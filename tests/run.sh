@@ -4,8 +4,8 @@
 #
 #   sh tests/run.sh --quick      the fast unit tests, some seeds and a dozen shell tests: before each commit
 #   sh tests/run.sh              one build, most unit tests, the simulator, and shell tests of each main feature
-#   sh tests/run.sh --ci         what CI runs after that: the slower tests, sanitizers, lint and the package
-#   sh tests/run.sh --release    what a release needs besides CI: new seeds, real programs, upgrades, other platforms
+#   sh tests/run.sh --ci         what CI runs after that: the slower tests, the sanitizers and lint
+#   sh tests/run.sh --release    what a release needs besides CI: new seeds, real programs, upgrades, the package, other platforms
 #   sh tests/run.sh --long       that, all tests in their long forms, planted bugs and fuzzing
 #   sh tests/run.sh --long=PART  one part, also with --release. Both leave out the tests that have passed before
 #   sh tests/run.sh FOLDER       only the tests of that folder, such as fs or cluster/raft; with any tier
@@ -286,9 +286,7 @@ simulations() (
     [ ! -d "$build/asan" ] || with_lower_tiers meson_tests asan "$build/asan" sim trace
 )
 
-lint_and_package() {
-    timeout -k 20 3600 sh "$top/tests/package.sh"
-    echo $? >"$build/package.status"
+lint() {
     nice -n 19 sh "$top/tests/lint.sh" "$build/gcc"
     echo $? >"$build/lint.status"
 }
@@ -333,7 +331,7 @@ ci_tier() { # SUITE..., besides the simulations
     [ -n "$filter" ] || build_releases
     [ -n "$filter" ] || pack_archives
     took releases
-    rm -f "$build/package.status" "$build/lint.status"
+    rm -f "$build/lint.status"
     exec 7>"$build/simulations.log"
     flock 7
     {
@@ -344,16 +342,16 @@ ci_tier() { # SUITE..., besides the simulations
     } &
     background=$!
     exec 7>&-
-    [ -n "$filter" ] || lint_and_package >"$build/lint.log" 2>&1 &
+    [ -n "$filter" ] || lint >"$build/lint.log" 2>&1 &
     linter=$!
     shell_tests sh "$build/gcc" tests_with_timers "$@"
     wait "$background" || count simulations 1
     took 'the rest of the shell tests'
     [ -z "$filter" ] || return 0
-    [ -e "$build/lint.status" ] || progress 'lint and the package' : tail --pid "$linter" -f /dev/null
+    [ -e "$build/lint.status" ] || progress lint : tail --pid "$linter" -f /dev/null
     cat "$build/lint.log"
-    for name in package lint; do count $name "$(cat "$build/$name.status" 2>/dev/null || echo 1)"; done
-    took 'the rest of lint and package'
+    count lint "$(cat "$build/lint.status" 2>/dev/null || echo 1)"
+    took 'the rest of lint'
 }
 
 # shellcheck disable=SC2046 # they are several
@@ -373,5 +371,5 @@ esac
 [ -z "$parts" ] || print_parts
 [ "$tier:$filter" != default: ] ||
     echo "left to \`sh tests/run.sh --ci\`: $(tiers=ci && selected_shell | wc -l) shell tests," \
-        "the slow unit tests, more seeds, the sanitizers, lint and the package"
+        "the slow unit tests, more seeds, the sanitizers and lint"
 print_counts

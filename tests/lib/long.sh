@@ -15,7 +15,7 @@
 release_parts() {
     printf '%s\n' compare programs seeds simulator upgrades outside-ci
     if grep -qx VERSION_CODENAME=trixie /etc/os-release; then echo debian12; else echo debian13; fi
-    printf '%s\n' readme archive boot arm64 arm64-unit
+    printf '%s\n' readme package archive boot arm64 arm64-unit
 }
 
 long_parts() {
@@ -40,6 +40,7 @@ run_part() { # PART
     outside-ci) new_seeds && short_forms && tiers=long && shell_part . ;;
     readme) for system in debian12 debian13; do platform $system readme 'README.md tests/demo.sh'; done ;;
     debian12 | debian13) platform "$1" tests 'README.md man/* tests/*' ;;
+    package) platform_caches && once package:other-debian 'tests/package.sh man/*' committed sh "$top/tests/package.sh" ;;
     archive) archive_part ;;
     boot) boot 110 111 270 271 274 287 288 303 320 329 349 569 ;;
     arm64) arm64 cluster 'tests/demo.sh tests/lib/mixed_cluster.sh' ;;
@@ -132,7 +133,7 @@ committed() { # COMMAND...
     "$@"
 }
 
-# New systems share their compiled files with CI's package, and are made only once. Every user can read the arm64 build.
+# New systems share their compiled files, and are made only once. Every user can read the arm64 build.
 platform_caches() {
     export RAFTFS_CCACHE="${RAFTFS_CCACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/raftfs-package}"
     export RAFTFS_SYSTEMS="${RAFTFS_SYSTEMS:-/var/cache/raftfs-tests}"
@@ -176,12 +177,10 @@ archive_part() {
 
 # lint.sh has a cache of its own.
 lint_part() {
-    platform_caches
     build_plain
     tidy
     sh "$top/tests/lint.sh" "$build/gcc"
     count lint $?
-    once package:other-debian 'tests/package.sh man/*' committed sh "$top/tests/package.sh"
 }
 
 fuzz_part() {
