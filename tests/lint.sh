@@ -58,12 +58,23 @@ c_commands() {
         ($changed | split("\n") | map({key: ., value: true}) | from_entries) as $changed | unique_by(.file)[] |
         (.file | sub("^(\\.\\./)*"; "")) as $file |
         (.command | sub("^.*? (?=-I)"; "") | gsub(" -Og| -fzero-init-padding-bits=all| -MD -MQ .*"; "")) as $flags |
+        (if $file | endswith(".c") then " -fPIC -pthread -include-pch \"$glib\"" else "" end) as $glib |
         (if $all or ($file | startswith("tests/")) then ",-clang-analyzer-*" else "" end) as $analyzer |
         if $changed[$file] then
-            "\($file)\tclang-tidy-22 --quiet \"--checks=clang-diagnostic-*\($analyzer)\" \(.file) -- \($flags) -Wno-error"
+            "\($file)\tclang-tidy-22 --quiet \"--checks=clang-diagnostic-*\($analyzer)\" \(.file) -- \($flags)\($glib) -Wno-error"
         elif $all then
-            "\($file)\tclang-22 -fsyntax-only \(.file) \($flags) -Werror -fno-color-diagnostics"
+            "\($file)\tclang-22 -fsyntax-only \(.file) \($flags)\($glib) -Werror -fno-color-diagnostics"
         else empty end' "$build/compile_commands.json"
+}
+
+# Nearly every source includes glib.h, and parsing it takes a third of the time. The plain build finds a missing #include.
+# Clang requires the same -fPIC and -pthread as for the precompiled header, so c_commands adds them.
+precompile_glib() {
+    export glib="$work/glib.pch"
+    flags=$(jq -r 'first(.[] | select(.file | contains("/raft/"))).command | scan(" (?:-[DIO]|--std=)[^ ]*")' \
+        "$build/compile_commands.json")
+    # shellcheck disable=SC2086 # they are several
+    clang-22 $flags -fPIC -pthread -x c-header "$(pkg-config --variable=includedir glib-2.0)/glib-2.0/glib.h" -o "$glib"
 }
 
 # The same for scripts that came after the first release.
@@ -89,6 +100,7 @@ with_keys() { # COMMANDS
 
 lint() {
     stub_library
+    precompile_glib
     { clang-tidy-22 --version | grep version; cat .clang-tidy /etc/os-release; } | with_keys c_commands >"$work/jobs"
     [ -s "$work/jobs" ] || [ "$since" != $first_release ] || echo "no sources in $build/compile_commands.json"
     ! $has_history || { shellcheck --version; cat tests/sh/lib.sh tests/lib/*.sh; } | with_keys shell_commands >>"$work/jobs"
