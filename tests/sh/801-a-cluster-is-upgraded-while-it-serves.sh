@@ -12,6 +12,7 @@ need_last_release
 unset RAFTFS_WRITEBACK
 RAFTFS_GUESTS='older-guest newer-guest'
 writers='older older-eager older-guest newer newer-eager newer-guest'
+tree=$top/cluster/$(by_tier base/net base)
 
 level_is() { [ "$(ctl status --json | jq -r .level)" = "$1" ]; }
 newest=$(sed -n 's/^#define LEVEL_NEWEST LEVEL_//p' "$top/cluster/base/level.h")
@@ -20,7 +21,7 @@ status_says() { ctl status | grep -q "$1"; }
 # Each line and each file was acknowledged before the next one began.
 write_into() {
     n=0 own=$1/of-$1
-    while keep_going "$T/stop-$1" || [ $n -lt 20 ]; do
+    while keep_going "$T/stop-$1" 0.5 || [ $n -lt 20 ]; do
         n=$((n + 1))
         echo "$n" >>"$own/log" || fail "append to $own/log"
         echo "$n" >"$own/.new" && mv "$own/.new" "$own/$((n % 20))" || fail "replace a file in $own"
@@ -48,12 +49,12 @@ restart_node() { # I PATH [COMMAND...]
 }
 # Of each kind of change something: replicas on nodes of both releases have to make the same of it.
 change_much() {
-    mkdir "$1/much" && cp -r "$top/cluster/base" "$1/much/base" && mv "$1/much/base" "$1/much/moved" &&
+    mkdir "$1/much" && cp -r "$tree" "$1/much/base" && mv "$1/much/base" "$1/much/moved" &&
         head -c 3000000 /dev/zero >"$1/much/gone" && truncate -s 1000000 "$1/much/gone" &&
         echo over >"$1/much/gone" && truncate -s 900000000 "$1/much/sparse" && ln -s moved "$1/much/link" &&
         ln "$1/much/gone" "$1/much/name" && rm "$1/much/gone" "$1/much/sparse" &&
         chmod 600 "$1/much/name" && touch -d 1999-01-01 "$1/much/name" &&
-        diff -r "$top/cluster/base" "$1/much/link/" && rm -r "$1/much"
+        diff -r "$tree" "$1/much/link/" && rm -r "$1/much"
 }
 # Of a copy of `before`: each file in another way.
 change_old() {

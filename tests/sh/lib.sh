@@ -54,7 +54,7 @@
 #   tmpfs_mount DIR SIZE            a small disk of its own (root only)
 #   loop_mount DIR MIB TYPE         the same with an ext4, xfs or btrfs on a loop device, on which so much is free
 #   disk_mount DIR MIB              one of these two, as $RAFTFS_FS says; by default a tmpfs
-#   keep_going FILE                 the condition of a load's loop: true until FILE exists. Except in the long form it
+#   keep_going FILE [SECONDS]       the condition of a load's loop: true until FILE exists. Except in the long form it
 #                                   pauses, or the load would take a processor for as long as the test waits
 #   put_until_stop                  puts keys 9:k1, 9:k2 and so on until there is a file `stop`; the file
 #                                   `acknowledged` lists the numbers that were acknowledged
@@ -364,7 +364,7 @@ says_well() { awk -v slow="$slow_disk_finding" 'NR == 1 { ok = $0 == "well"; nex
 sessions_known() { ctl status --json | jq -e '.groups[0].sessions | select(. > 0)' >sessions; } # 0: no answer
 sessions() { wait_for 30 sessions_known && cat sessions; }
 keep_going() {
-    [ "${RAFTFS_TIER:-}" = long ] || sleep 0.1
+    [ "${RAFTFS_TIER:-}" = long ] || sleep "${2:-0.1}"
     [ ! -e "$1" ]
 }
 put_until_stop() {
