@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: fs/file
+# Tier: long. Folders: fs/file
 # More files in one directory than stay in its shard (4,096), names of 255 bytes, odd bytes in names.
 . "$(dirname "$0")/lib.sh"
 need_fuse

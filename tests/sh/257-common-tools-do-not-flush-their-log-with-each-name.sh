@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: fs/fuse fs/guest
+# Tier: long. Folders: fs/fuse fs/guest
 # Tools make, rename and remove many names that are no locks, and print a line for each into a log on the mount.
 # The log is still stored about once a second, and not with each name.
 . "$(dirname "$0")/lib.sh"

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: fs/fuse fs/guest fs/lock
+# Tier: long. Folders: fs/fuse fs/guest fs/lock
 # A server has locked more files than a mount has workers, and is killed while the group of its data hangs. Its locks
 # stay until that data is stored, but other programs go on meanwhile. The short form has several processes, which is faster.
 . "$(dirname "$0")/lib.sh"

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: cluster/node
+# Tier: long. Folders: cluster/node
 # Sixteen groups on three nodes: made, led by all of them, and led again when a node dies; the node
 # comes back and all its replicas catch up.
 . "$(dirname "$0")/lib.sh"

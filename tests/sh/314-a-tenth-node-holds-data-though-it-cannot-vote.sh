@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: cluster/node
+# Tier: long. Folders: cluster/node
 # Group 0 has nine voters at most. The tenth node is a learner there and gets its share of the others
 # all the same; a voter that died is replaced; and status names the nodes that a silent group misses.
 . "$(dirname "$0")/lib.sh"

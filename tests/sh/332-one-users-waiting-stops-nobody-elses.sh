@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: fs/fuse
+# Tier: long. Folders: fs/fuse
 # Hundreds of reads of a job's `wait`, or waits for a lock, leave places for other users and for other
 # kinds of waiting.
 . "$(dirname "$0")/lib.sh"

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: fs/cache
+# Tier: long. Folders: fs/cache
 # Two processes read an open file without a pause, so the kernel often takes an answer to them that is older than
 # the one to a third. That one still reads what another mount has just written. One node makes the writes quick.
 . "$(dirname "$0")/lib.sh"

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: fs/guest fs/fuse
+# Tier: long. Folders: fs/guest fs/fuse
 # As many wait for a lock on a guest as on other mounts. They outlast a restart and a handover, and never block the unlock.
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/restart.sh"

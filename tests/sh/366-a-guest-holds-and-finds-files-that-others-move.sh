@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: fs/guest
+# Tier: long. Folders: fs/guest
 # What holds for names and removed files between two mounts also holds if the one that looks is a guest.
 here=$(dirname "$0")
 RAFTFS_GUESTS="new old" sh "$here"/370-*.sh || exit

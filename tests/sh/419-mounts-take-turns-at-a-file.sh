@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: fs/data
+# Tier: long. Folders: fs/data
 # An ordinary, a write-back and a guest mount append to one log without a pause. A distant mount, which loses every race
 # against them, still changes the log, and no line is lost.
 . "$(dirname "$0")/lib.sh"

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: cluster/node
+# Tier: long. Folders: cluster/node
 # The receiver of a snapshot is killed, and later its sender. The sender gets the leadership back, and
 # no file that had arrived is sent again.
 . "$(dirname "$0")/lib.sh"

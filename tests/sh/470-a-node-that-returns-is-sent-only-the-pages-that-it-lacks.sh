@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: cluster/node cluster/store
+# Tier: long. Folders: cluster/node cluster/store
 # A node that shares no file with its leader misses the replacement of a tenth of the large files. At most a
 # fifth of the data is sent, although the replaced files lay between others.
 . "$(dirname "$0")/lib.sh"

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: cluster/node cluster/survey
+# Tier: long. Folders: cluster/node cluster/survey
 # A node returns to a disk that cannot hold what it lacks beside its old store. It keeps that store while the
 # others have no majority, and health says so. Then it removes the store and catches up.
 . "$(dirname "$0")/lib.sh"

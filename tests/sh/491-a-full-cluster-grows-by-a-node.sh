@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: cluster/node cluster/ctl cluster/survey
+# Tier: long. Folders: cluster/node cluster/ctl cluster/survey
 # Three full nodes get a fourth, and have space again. A command that places data by hand ends automatic placement.
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/disks.sh"

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: cluster/backup cluster/client cluster/node fs/guest mr/service
+# Tier: long. Folders: cluster/backup cluster/client cluster/node fs/guest mr/service
 # A backup, a shuffle, a guest and a shard move each finish beside a writer that fills links of 20 Mbit/s. Nothing is
 # sent twice.
 . "$(dirname "$0")/lib.sh"

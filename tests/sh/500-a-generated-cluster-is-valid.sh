@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: cluster/store
+# Tier: long. Folders: cluster/store
 # The figures for terabytes in raftfs-performance(7) come from generated stores. These must be what nodes would have written.
 . "$(dirname "$0")/lib.sh"
 # shellcheck source=../lib/inflated.sh

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: fs/guest
+# Tier: long. Folders: fs/guest
 # A node serves 32 guests of one certificate. A further one uses another node, or waits for a place if it is mounted already.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: mr/task
+# Tier: long. Folders: mr/task
 # Records that end in a NUL, have a fixed length or are CSV: jobs agree with sort -z and Python's csv.
 . "$(dirname "$0")/lib.sh"
 need_fuse

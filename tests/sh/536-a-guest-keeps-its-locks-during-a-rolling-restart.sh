@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: fs/guest fs/fuse
+# Tier: long. Folders: fs/guest fs/fuse
 # All nodes restart in turn under a guest that runs SQLite, a locked log and temporary files. Its programs see no error, and
 # another mount gets their locks only afterwards.
 . "$(dirname "$0")/lib.sh"

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: mr/service
+# Tier: long. Folders: mr/service
 # Jobs that people bring from Hadoop, mrjob, Manta and `xargs -P`, all submitted at once. After each come the
 # shell tools that do the same on one machine. More jobs are in the other files from 501 on.
 . "$(dirname "$0")/lib.sh"

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: tests
+# Tier: long. Folders: tests
 # The demo ends well with the real programs. With a raftfs that mounts nothing it does not go on with the local disk.
 . "$(dirname "$0")/lib.sh"
 need_fuse

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: cluster/ctl
+# Tier: long. Folders: cluster/ctl
 # --ssh uses the raftfs that a machine has. --install replaces it, unless it is a package.
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/bare_machines.sh"

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: cluster/ctl
+# Tier: long. Folders: cluster/ctl
 # A wrong archive or an unfit machine is refused with the reason, and the machine stays as it was.
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/bare_machines.sh"

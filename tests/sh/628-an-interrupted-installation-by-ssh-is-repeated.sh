@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: cluster/ctl
+# Tier: long. Folders: cluster/ctl
 # A broken or silent connection ends the command, and repeating it finishes the installation.
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/bare_machines.sh"

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: fs
+# Tier: long. Folders: fs
 # PostgreSQL, SQLite, git, Redis, ext4, write-then-rename, a locked job and a browser run on each kind of mount while mounts crash,
 # sessions end, nodes die, restart or get slow, and space runs out. They never answer wrongly, lose a durable commit, or stay broken,
 # and they see an error only where raftfs(7) names a loss or an error.

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: cluster/node
+# Tier: long. Folders: cluster/node
 # The tests of lab 4, a key-value service on Raft, of MIT 6.5840 with real processes, real disks and a real network that is cut
 # (tests/course/README.md).
 #

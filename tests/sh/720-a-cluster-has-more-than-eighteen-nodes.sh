@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: cluster/node
+# Tier: long. Folders: cluster/node
 # Nine voters and more than nine learners hold data, are all shown, and outlive the leader. NODES sets their number.
 . "$(dirname "$0")/lib.sh"
 need_fuse

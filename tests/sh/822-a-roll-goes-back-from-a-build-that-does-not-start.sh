@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: cluster/ctl
+# Tier: long. Folders: cluster/ctl
 # `upgrade roll` stops at a bad build and goes back, and a writer sees no error.
 # shellcheck disable=SC2016,SC2154,SC2086
 . "$(dirname "$0")/lib.sh"
