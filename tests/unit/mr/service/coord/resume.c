@@ -359,11 +359,25 @@ TEST(a_resume_uses_no_listing_that_began_before_it)
                          .searches = g_ptr_array_new_with_free_func(search_end)};
     T_OK(state_init(&slow.state, b.g.client, NULL));
     assert_int_equal(count_inputs(&b, &slow), 2);
-    batch_save(&b, "new", "new\n");
     batch_resume(&b, "kept");
+    batch_save(&b, "new",
+               "new\n"); /* Any earlier, it could begin an update, which refuses a resume. */
     assert_int_equal(count_inputs(&b, &slow), 3);
     g_ptr_array_unref(slow.searches);
     arena_finish(&slow.arena);
+    rig_end(&b.g);
+}
+
+/* Each would make the listing begin again, so a loop of them would stop all updates. */
+TEST(a_second_resume_is_refused_while_the_first_has_not_begun)
+{
+    struct batch b;
+    batch_begin(&b, 1);
+    batch_files(&b, 2);
+    run_with_bad_item(&b, FILES SKIP "every: 1h\n", "kept");
+    rig_stop(&b.g, 1);
+    T_OK(rig_ctl(&b.g, "x", "resume"));
+    assert_int_equal(rig_ctl(&b.g, "x", "resume"), -EBUSY);
     rig_end(&b.g);
 }
 
