@@ -17,7 +17,9 @@ static int check_state(struct submit *s, const struct job_record *j, const struc
         return errmsg_set(
             &s->msg, -ERR_CONFIG,
             "that needs the key each, one stage and no reduce (submit the job again)");
-    if (!job_ended(j->state) && (j->state != JOB_QUEUED || !j->ended_ns))
+    /* A resume makes the listing begin again, so none may follow one that is still waiting for it. */
+    const bool between_updates = j->state == JOB_QUEUED && j->ended_ns && !j->resumed;
+    if (!job_ended(j->state) && !between_updates)
         return errmsg_set(&s->msg, -ERR_BUSY, "the job is running");
     if (!resume_has_work(j))
         return errmsg_set(&s->msg, -ERR_CONFIG, "all its items are finished (%s)",
