@@ -40,7 +40,7 @@ run_part() { # PART
     outside-ci) new_seeds && short_forms && tiers=long && shell_part . ;;
     readme) for system in debian12 debian13; do platform $system readme 'README.md tests/demo.sh'; done ;;
     debian12 | debian13) platform "$1" tests 'README.md man/* tests/*' ;;
-    package) platform_caches && once package:other-debian 'tests/package.sh man/*' committed sh "$top/tests/package.sh" ;;
+    package) package_part ;;
     archive) archive_part ;;
     boot) boot 110 111 270 271 274 287 288 303 320 329 349 569 ;;
     arm64) arm64 cluster 'tests/demo.sh tests/lib/mixed_cluster.sh' ;;
@@ -166,6 +166,11 @@ boot() { # NUMBER...: the shell tests that depend most on the kernel
 compare_part() {
     build_plain
     once compare:last-release 'tests/bench/*' env RAFTFS_BIN="$build/gcc" sh "$top/tests/bench/compare.sh"
+}
+
+package_part() {
+    platform_caches
+    once package:other-debian 'tests/package.sh man/*' committed timeout -k 20 3600 sh "$top/tests/package.sh"
 }
 
 archive_part() {

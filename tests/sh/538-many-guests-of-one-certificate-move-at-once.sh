@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: long. Folders: fs/guest fs/fuse
+# Tier: ci. Folders: fs/guest fs/fuse
 # A node stops under more guests of one certificate than it lets say farewell at once. Each keeps its lock and its writes.
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/desk.sh"

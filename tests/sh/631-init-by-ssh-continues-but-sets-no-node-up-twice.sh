@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: long. Folders: cluster/ctl cluster/setup
+# Tier: ci. Folders: cluster/ctl cluster/setup
 # The same init line continues after a kill at any step, and for a machine that was off. It refuses erased machines.
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/ssh_machines.sh"

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: long. Folders: cluster/archive
+# Tier: ci. Folders: cluster/archive
 # What the installer refuses changes nothing, and what it began is finished by repeating it.
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/oldest_system.sh"

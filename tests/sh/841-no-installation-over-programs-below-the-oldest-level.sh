@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: long. Folders: cluster/archive cluster/debian cluster/install
+# Tier: ci. Folders: cluster/archive cluster/debian cluster/install
 # The installer and the package's preinst refuse while a node or mount below the oldest level runs, and only then. These are
 # programs of the last release; sh/842 has the earlier ones.
 . "$(dirname "$0")/lib.sh"
