@@ -17,9 +17,11 @@ static int check_state(struct submit *s, const struct job_record *j, const struc
         return errmsg_set(
             &s->msg, -ERR_CONFIG,
             "that needs the key each, one stage and no reduce (submit the job again)");
-    /* A resume makes the listing begin again, so none may follow one that is still waiting for it. */
-    const bool between_updates = j->state == JOB_QUEUED && j->ended_ns && !j->resumed;
-    if (!job_ended(j->state) && !between_updates)
+    /* Each resume makes the listing begin again, so a loop of them would stop all updates. */
+    if (j->state == JOB_QUEUED && j->resumed)
+        return errmsg_set(&s->msg, -ERR_BUSY,
+                          "an earlier resume is pending (read wait, then resume again)");
+    if (!job_ended(j->state) && (j->state != JOB_QUEUED || !j->ended_ns))
         return errmsg_set(&s->msg, -ERR_BUSY, "the job is running");
     if (!resume_has_work(j))
         return errmsg_set(&s->msg, -ERR_CONFIG, "all its items are finished (%s)",

@@ -360,15 +360,14 @@ TEST(a_resume_uses_no_listing_that_began_before_it)
     T_OK(state_init(&slow.state, b.g.client, NULL));
     assert_int_equal(count_inputs(&b, &slow), 2);
     batch_resume(&b, "kept");
-    batch_save(&b, "new",
-               "new\n"); /* Any earlier, it could begin an update, which refuses a resume. */
+    /* Any earlier, this could begin an update, during which a resume is refused. */
+    batch_save(&b, "new", "new\n");
     assert_int_equal(count_inputs(&b, &slow), 3);
     g_ptr_array_unref(slow.searches);
     arena_finish(&slow.arena);
     rig_end(&b.g);
 }
 
-/* Each would make the listing begin again, so a loop of them would stop all updates. */
 TEST(a_second_resume_is_refused_while_the_first_has_not_begun)
 {
     struct batch b;
@@ -378,6 +377,7 @@ TEST(a_second_resume_is_refused_while_the_first_has_not_begun)
     rig_stop(&b.g, 1);
     T_OK(rig_ctl(&b.g, "x", "resume"));
     assert_int_equal(rig_ctl(&b.g, "x", "resume"), -EBUSY);
+    assert_true(batch_says(&b, "last-error", "an earlier resume is pending"));
     rig_end(&b.g);
 }
 
