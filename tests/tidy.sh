@@ -206,52 +206,9 @@ allow() { # FOLDER: sets $allowed
     awk 'FNR == 701 { print FILENAME }' $(sources cluster fs mr tests | grep '\.[ch]$') >"$list"
     complain_of "over 700 lines" <"$list"
 
-    # A newcomer finds a file by the tables of its folder's README, or of the nearest one above. They name
-    # it in backquotes, with or without its folder and suffix; one name stands for a source and its header.
-    sources cluster fs mr tests/sim tests/course | grep -E '\.(c|h|cc)$' | awk '
-        function tables(dir,    readme, line) {
-            if (dir in rows) return rows[dir]
-            readme = dir "/README.md"
-            while ((getline line <readme) > 0) if (line ~ /^\|/) rows[dir] = rows[dir] line
-            close(readme)
-            return rows[dir]
-        }
-        {
-            name = dir = $0
-            gsub(/.*\/|\.[a-z]*$/, "", name)
-            while (sub(/\/[^\/]*$/, "", dir) && tables(dir) == "") continue
-            if (tables(dir) !~ "[`/]" name "(\\.(c|h|cc))?`") print $0 " (" dir "/README.md)"
-        }' >"$list"
-    complain_of "not in a table of its README" <"$list"
-
-    # Nor do these tables name a file that is gone. A table of files has "file" or "files" at the head of a
-    # column; a column "folder" before it says where they are, until a row names another.
-    sources cluster fs mr tests | awk -F '|' '
-        function is_there(dir, name,    path) {
-            gsub(/\./, "\\.", name); gsub(/\*/, "[^/]*", name)
-            for (path in paths) if (index(path, dir) == 1 && path ~ "/" name (name ~ /\/$/ ? "" : "(\\.[a-z.]*|/.*)?$")) return 1
-            return 0
-        }
-        function check(readme,    dir, folder, column, cell, name) {
-            dir = readme; sub(/README\.md$/, "", dir)
-            while ((getline <readme) > 0) {
-                if (!/^\|/) { column = 0; folder = "" }
-                else if ($2 ~ /^ files? /) column = 2
-                else if ($2 == " folder " && $3 ~ /^ files? /) column = 3
-                else if (column) {
-                    if (column == 3 && $2 ~ /[^ ]/) folder = match($2, /`[^`]*\/`/) ? substr($2, RSTART + 1, RLENGTH - 2) : ""
-                    if (folder == dir) folder = ""
-                    for (cell = $column; match(cell, /`[^`]*`/); cell = substr(cell, RSTART + RLENGTH)) {
-                        name = substr(cell, RSTART + 1, RLENGTH - 2)
-                        if (!is_there(dir folder, name)) print folder name " (" readme ")"
-                    }
-                }
-            }
-            close(readme)
-        }
-        { paths[$0] = 1 }
-        END { for (readme in paths) if (readme ~ /\/README\.md$/) check(readme) }' >"$list"
-    complain_of "in a table of files, but there is no such file" <"$list"
+    # A newcomer finds a file by the table that files.sh prints.
+    sh tests/files.sh cluster fs mr tests/sim tests/course | sed -n 's/  *?$//p' >"$list"
+    complain_of "neither it nor its header begins with a comment on its purpose" <"$list"
 }
 
 # Each shell test names the tier that it is meant for, and the folders that it tests.

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Reads a backup's sections in order, and verifies their checksums (stream.h). */
 #include "cluster/backup/stream_impl.h"
 
 #include <errno.h>

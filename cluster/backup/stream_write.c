@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Writes a backup: checksummed sections, in key order (stream.h). */
 #include "cluster/backup/stream_impl.h"
 
 #include <errno.h>

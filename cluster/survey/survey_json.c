@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The output of `raftfsctl status --json`. */
 #include <inttypes.h>
 #include "cluster/survey/snapshot_list.h"
 #include "cluster/survey/status_replicas.h"

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The output of `raftfsctl status`, for people. */
 #include <inttypes.h>
 #include <string.h>
 #include "cluster/base/search.h"

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Free space, as df shows it. */
 #include "fs/core/core_impl.h"
 
 #include "cluster/base/thread.h"

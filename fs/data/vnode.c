@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The table of inodes in use, and the flush slot of each. */
 #include "fs/data/data_impl.h"
 #include "fs/data/write_window.h"
 

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* stat and readlink, the entry point of setattr, and the sticky bit. */
 #include "fs/tree/tree_impl.h"
 
 #include "cluster/base/clock.h"

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Loads what a synthetic file shows, and implements `wait` and `kill`. */
 #include "mr/after.h"
 #include "mr/jobs/jobs_impl.h"
 #include "mr/base/escape.h"

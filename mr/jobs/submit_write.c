@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Writes files on behalf of the submitting user. */
 #include "mr/jobs/submit_impl.h"
 
 #include <errno.h>

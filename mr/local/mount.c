@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Finds the mount that a job's paths are relative to. */
 #include "mr/local/local.h"
 
 #include <libmount/libmount.h>

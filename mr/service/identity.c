@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The user and groups that a job's tasks run as. */
 #include "mr/service/service_impl.h"
 
 #include <grp.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Writes to the node's log. */
 #include "mr/service/service_impl.h"
 
 #include <stdarg.h>

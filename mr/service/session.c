@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The service's shared session with the cluster, which is reopened after a loss. */
 #include "mr/service/service_impl.h"
 
 #include <poll.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Prints the effective value of every key. */
 #include "mr/spec/spec_keys.h"
 
 #include <inttypes.h>

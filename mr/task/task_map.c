@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Runs one map task. */
 #include "mr/task/task.h"
 
 #include <errno.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The implementation of files.h on a real filesystem. */
 #include "cluster/store/state/files.h"
 
 #include <dirent.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Orders short READ replies, so that a shortened file does not end with zeros. */
 #include "fs/fuse/kcache/kcache.h"
 
 #include "cluster/base/clock.h"

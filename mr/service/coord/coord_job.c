@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The state machine of a job: lost attempts and map output, dependencies, the end of a stage. */
 #include "mr/after.h"
 #include "mr/own_snapshot.h"
 #include "mr/resume.h"

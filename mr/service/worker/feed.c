@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Reads the input of a map task, and sends it to the process. */
 #include "mr/service/worker/feed_impl.h"
 
 #include <errno.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Writes the output of an attempt to its private file. */
 #include "mr/service/worker/attempt_impl.h"
 
 #include <errno.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Runs raftfs-task: its arguments, environment, pipes, timeout and exit status. */
 #include "mr/service/worker/attempt_impl.h"
 
 #include <errno.h>

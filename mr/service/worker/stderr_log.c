@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Stores an attempt's standard error, and parses its `reporter:` lines. */
 #include "mr/service/worker/attempt_impl.h"
 
 #include <fcntl.h>
