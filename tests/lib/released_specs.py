@@ -34,8 +34,8 @@ PRIVATE = 'map: cat / output: %.home/out'
 PAIRS = 'sep: ; / map: @select 1 2 / then:'
 ONE = 'x\t1\n'
 
-# The reasons, each an item of "LEVEL 11" in raftfs-upgrade(7). sh/810 shows confinement, and sh/554
-# inputs that change.
+# The reasons, each an item of "Changes of jobs at level 11" in raftfs-upgrade(7). sh/810 shows
+# confinement, and sh/554 inputs that change.
 PRIVACY = 'a result is as private as its input'
 PIPELINES = 'a pipeline fails with any of its commands'
 ERRORS = 'warnings of wrong results are errors'
