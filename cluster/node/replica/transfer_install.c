@@ -318,7 +318,8 @@ static void read_pages_done(struct store_job *j)
     if (i->arrival.n_unconfirmed > 0)
         node_log(i->node, LOG_WARN,
                  "pages-unconfirmed gid=%u pages=%u: they are bad in the received state, and this "
-                 "node's copies may be outdated; the copies are saved in %s, see raftfsd(8)",
+                 "node's copies may be outdated; the copies are saved in %s, see "
+                 "raftfs-troubleshooting(7)",
                  i->gid, i->arrival.n_unconfirmed, i->unconfirmed_dir);
     if (!i->node->ending)
         inspection_end(i, i->err);

@@ -27,10 +27,10 @@ static const char *outcome_of(const struct scrub_issue *i)
         return "a second check found it intact; check that node's disk and memory";
     case SCRUB_TOO_FEW:
         return "it was not repaired, as the group has fewer than three replicas; see \"Scrub\" in "
-               "raftfsd(8)";
+               "raftfs-troubleshooting(7)";
     case SCRUB_SEVERAL:
         return "it was not repaired, as the group has more damage; the nodes may have repaired it "
-               "since, so run raftfsctl scrub again; see \"Scrub\" in raftfsd(8)";
+               "since, so run raftfsctl scrub again; see \"Scrub\" in raftfs-troubleshooting(7)";
     case SCRUB_UNSAFE:
         return "it was not repaired, as a replica was away, drained or behind; when all are back, "
                "run: raftfsctl scrub";
@@ -52,7 +52,7 @@ void scrub_issue_judge(const struct scrub_issue *i, GArray *ret)
     else if (i->damage == SCRUB_NO_MAJORITY)
         findings_add(ret, HEALTH_DEGRADED, "scrub-damaged", 0,
                      "the replicas of group %u differ in %s, and no majority agrees; raftfsctl "
-                     "check names the keys; see \"Scrub\" in raftfsd(8)",
+                     "check names the keys; see \"Scrub\" in raftfs-troubleshooting(7)",
                      i->gid, where);
     else
         findings_add(ret, open ? HEALTH_DEGRADED : HEALTH_WELL,
