@@ -9,7 +9,8 @@
  *
  * The first flush after the truncation decides whether the new contents are stored beside the old ones
  * or reuse their space (overwrite.h). Only complete contents can reuse it, so on a full disk they stay
- * buffered until the file is closed, or until they outgrow the buffer.
+ * buffered until the file is closed, or until they outgrow the buffer. An unlock that has to store
+ * them earlier makes the write fail.
  *
  * A write or clone that exceeds the file's quota restores the old contents too, if they still fit into it.
  *

@@ -14,6 +14,10 @@
  * mark has ended, until the report is *confirmed*: by an fsync, or by a failed append to a log. A write
  * that returns EDQUOT confirms its rollback. After ENOSPC the program may write on, and leave a hole.
  *
+ * A truncation to 3 bytes ends a mark, too, because SQLite discards its mapped shared-memory file
+ * that way. That holds only if the lost writes could be mapped pages, and so end at a
+ * multiple of 4 KiB.
+ *
  * Ordinary and guest mounts both take their decisions from here. The owner finds out what was lost, counts
  * the file's users, does the waiting, and invalidates the kernel's pages when a mark begins or ends.
  * `flags` are those of open(2), times are by clock_mono_ns, and errors are negative errnos.
