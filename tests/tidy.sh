@@ -69,7 +69,7 @@ allow() { # FOLDER: sets $allowed
         [ "$file:$included" != cluster/ctl/backup_place.c:fs/schema/schema.h ] || continue
         [ "$file:$included" != cluster/ctl/lost_files.c:fs/salvage/damaged_files.h ] || continue
         case $file:$included in cluster/ctl/cmd_cert.c:fs/salvage/path_inodes.h | cluster/ctl/cmd_removed.c:fs/salvage/path_inodes.h) continue ;; esac
-        case $file:$included in cluster/ctl/snapshot_owners.c:fs/parallel.h | cluster/ctl/snapshot_owners.c:fs/schema/schema.h) continue ;; esac
+        [ "$file:$included" != cluster/ctl/snapshot_owners.c:fs/schema/schema.h ] || continue
         [ "$file:$included" != cluster/ctl/cmd_upgrade.c:mr/jobs/old_runs.h ] || continue
         [ "$file:$included" != mr/preview.c:mr/task/taskio.h ] || continue # it starts that program
         case $file:$included in fs/fuse/base/*:fs/opcodes.h) continue ;; esac # a pure table

@@ -6,11 +6,12 @@
 #include "cluster/ctl/snapshot_owners.h"
 
 #include "cluster/backup/sorter.h"
-#include "fs/parallel.h"
+#include "cluster/base/parallel.h"
 #include "fs/schema/schema.h"
 
 #define FILE_PREFIX 11 /* of a key: shard, tag and number */
 #define READ_MS     60000
+#define THREADS     16
 
 /* A file's content id can be the inode number of another. */
 enum numbering : uint8_t { BY_INODE, BY_CONTENT, BY_NOTHING };
@@ -210,7 +211,7 @@ static int count(struct client *c, const struct snapshot_catalog *catalog, GHash
     struct sorter *CLEANUP(sorter_destroy) facts = sorter_create(SORTER_MEMORY);
     struct count k = {.client = c, .catalog = catalog, .facts = facts, .msg = msg};
     g_mutex_init(&k.lock);
-    int err = parallel_each(client_shards(c), collect_shard, &k);
+    int err = parallel_run(client_shards(c), THREADS, collect_shard, &k);
     g_mutex_clear(&k.lock);
     return err < 0 ? err : add_up(&k, sums);
 }

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/survey/each.h"
 
-#include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
+#include "cluster/base/parallel.h"
 
 struct asking {
     struct each *ret;
@@ -11,8 +11,6 @@ struct asking {
     unsigned type, answer;
     struct bytes body;
     unsigned timeout_ms;
-    pthread_t thread;
-    bool started;
 };
 
 /* An answer of another type, most likely a refusal. */
@@ -27,19 +25,20 @@ static int refused(struct each *e, unsigned type)
 }
 
 /* The caller shows "node n1 at ADDRESS: " itself. The client may have turned to another address since. */
-static void cut_place(struct asking *a)
+static void cut_place(struct each *e)
 {
-    char *text = a->ret->msg.text;
-    g_autofree char *place = g_strdup_printf("node n%u at ", a->ret->node);
+    char *text = e->msg.text;
+    g_autofree char *place = g_strdup_printf("node n%u at ", e->node);
     const char *end = g_str_has_prefix(text, place) ? strstr(text, ": ") : NULL;
     if (end)
         memmove(text, end + 2, strlen(end + 2) + 1);
 }
 
-static void *ask_one(void *arg)
+/* A failure is an outcome like any other, and must not stop the rest. */
+static int ask_one(void *asking, size_t i)
 {
-    struct asking *a = arg;
-    struct each *e = a->ret;
+    const struct asking *a = asking;
+    struct each *e = &a->ret[i];
     unsigned type = 0;
     e->error = client_ask_node_msg(a->client, e->node, a->type, a->body, a->timeout_ms, &type,
                                    &e->body, &e->msg);
@@ -48,8 +47,8 @@ static void *ask_one(void *arg)
     if (e->error && !e->msg.text[0])
         (void)errmsg_set(&e->msg, e->error, "%s", err_text(e->error));
     if (e->error)
-        cut_place(a);
-    return NULL;
+        cut_place(e);
+    return 0;
 }
 
 static int by_id(const void *a, const void *b)
@@ -61,19 +60,11 @@ static int by_id(const void *a, const void *b)
 unsigned each_ask(struct client *c, unsigned type, struct bytes body, unsigned answer,
                   unsigned timeout_ms, struct each ret[NODES_MAX])
 {
-    struct asking all[NODES_MAX];
     uint32_t ids[NODES_MAX];
     unsigned n = client_nodes(c, ids, NODES_MAX);
     qsort(ids, n, sizeof(ids[0]), by_id);
-    for (unsigned i = 0; i < n; i++) {
-        ret[i] = (struct each){.node = ids[i]};
-        all[i] = (struct asking){&ret[i], c, type, answer, body, timeout_ms, 0, false};
-        all[i].started = pthread_create(&all[i].thread, NULL, ask_one, &all[i]) == 0;
-        if (!all[i].started)
-            ask_one(&all[i]);
-    }
     for (unsigned i = 0; i < n; i++)
-        if (all[i].started)
-            pthread_join(all[i].thread, NULL);
+        ret[i] = (struct each){.node = ids[i]};
+    (void)!parallel_run(n, n, ask_one, &(struct asking){ret, c, type, answer, body, timeout_ms});
     return n;
 }

@@ -5,6 +5,7 @@
  */
 #include "fs/writeback/writeback_impl.h"
 
+#include "cluster/base/parallel.h"
 #include "cluster/base/proto/delegation.h"
 
 /* What the mount holds and waits for, at one moment. */
@@ -15,12 +16,9 @@ struct standstill {
     uint32_t n_awaited;
 };
 
-/* The HELD_UP message for one group, and the thread that sends it. */
-struct report {
+struct reports {
     struct writeback *wb;
-    struct msg_held_up m; /* client 0: the group gets none */
-    pthread_t thread;
-    bool started;
+    struct msg_held_up all[GROUPS_MAX + 1]; /* at most one for each group */
 };
 
 /* Locked. 0: no request is in flight. */
@@ -55,22 +53,23 @@ static void describe(const struct writeback *wb, uint64_t now_ns, struct standst
     }
 }
 
-static void *send_report(void *arg)
+static int send_report(void *reports, size_t i)
 {
-    struct report *r = arg;
-    (void)!client_report_held_up(r->wb->o.client, &r->m, DELEGATION_HELD_UP_MS, &r->wb->stop);
-    return NULL;
+    struct reports *r = reports;
+    (void)!client_report_held_up(r->wb->o.client, &r->all[i], DELEGATION_HELD_UP_MS, &r->wb->stop);
+    return 0;
 }
 
 /* Each group has a thread, so that those that are down delay no other. */
 static void send_reports(struct writeback *wb, struct standstill *s)
 {
-    struct report reports[GROUPS_MAX + 1] = {0};
+    struct reports r = {wb};
+    size_t n = 0;
     uint64_t session = client_session(wb->o.client);
     if (session == 0)
         return;
     for (unsigned shard = 0; shard < wb->o.shards; shard++) {
-        struct msg_held_up *m = &reports[client_group(wb->o.client, (uint16_t)shard)].m;
+        struct msg_held_up *m = &r.all[client_group(wb->o.client, (uint16_t)shard)];
         /* A shard that is not granted may leave its group, and would take the report along. */
         if (s->sessions[shard] == session && (m->client == 0 || s->granted[shard]))
             *m = (struct msg_held_up){.client = session,
@@ -78,16 +77,10 @@ static void send_reports(struct writeback *wb, struct standstill *s)
                                       .awaited = s->awaited,
                                       .n_awaited = s->n_awaited};
     }
-    for (struct report *r = reports; r < reports + ARRAY_LEN(reports); r++) {
-        r->wb = wb;
-        r->started = r->m.client && pthread_create(&r->thread, NULL, send_report, r) == 0;
-    }
-    for (struct report *r = reports; r < reports + ARRAY_LEN(reports); r++) {
-        if (r->started)
-            pthread_join(r->thread, NULL);
-        else if (r->m.client)
-            send_report(r);
-    }
+    for (size_t group = 0; group < ARRAY_LEN(r.all); group++)
+        if (r.all[group].client)
+            r.all[n++] = r.all[group];
+    (void)!parallel_run(n, n, send_report, &r);
 }
 
 static void *held_up_main(void *arg)

@@ -5,7 +5,7 @@ foreach name : ['addr', 'buf', 'codec', 'conf', 'delay_window', 'detour', 'disk_
       dependencies: t_dep),
     suite: 'unit')
 endforeach
-foreach name : ['periodic', 'task_pool']
+foreach name : ['parallel', 'periodic', 'task_pool']
   test('base_' + name, executable('base_' + name, name + '.c', dependencies: t_dep), suite: ['unit', 'threads'])
 endforeach
 # With a clock of its own.
