@@ -13,7 +13,13 @@
  *   3. It checks that no other mount has changed a file with buffered writes.
  *
  * If a lock is gone or a file has changed, all buffers are lost, because one file may guard others.
- * If the next session ends meanwhile, the steps are repeated for both.
+ * If the next session ends meanwhile, the steps are repeated for both. A file that was made with
+ * O_TMPFILE and never linked is lost alone, because no other mount can lock it. That exception ends
+ * with a restart of the serving process.
+ *
+ * A change of a name or attribute that has waited for more than 10 minutes is not sent again. The
+ * cluster forgets an outcome after an eviction, or once 1,024 more sessions have timed out. The call
+ * may then fail although it took effect, and a flush is mistaken for another mount's write.
  */
 #pragma once
 

@@ -6,6 +6,9 @@
  * KV_CMD_ABANDON replaces it by a body of the same size whose pages are all lost, with a new version.
  * The marks see that body with VERSION_LOST (value.h). The old bytes are gone then, even if the disk's
  * error passes.
+ *
+ * This concerns file blocks of 16,375 to 16,383 bytes. Without the version, a backup cannot tell
+ * whether such a block has changed, so it leaves a gap even if its chain has the block.
  */
 #pragma once
 

@@ -13,6 +13,7 @@
  * queue, in which heartbeats would wait. If the log does not reach back far enough, is damaged, or is
  * much longer than the state, the core is told so and asks for a snapshot. That is checked for each read, so
  * a member that answers but falls ever further behind gets a snapshot, too.
+ * Much longer means more than 128 MiB, and four times the size of the state.
  */
 #pragma once
 
