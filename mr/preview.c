@@ -8,8 +8,8 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/syscall.h>
-#include <sys/wait.h>
 #include <unistd.h>
+#include "cluster/base/spawn.h"
 #include "mr/base/escape.h"
 #include "mr/task/taskio.h"
 #include "mr/user_process.h"
@@ -81,15 +81,14 @@ static void await(pid_t pid)
         continue;
     if (rc <= 0)
         kill(-pid, SIGKILL);
-    while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)
-        continue;
+    (void)spawn_wait(pid);
     if (ended.fd >= 0)
         close(ended.fd);
 }
 
 static int open_memory(void)
 {
-    return user_process_move_fd(memfd_create("raftfs preview", MFD_CLOEXEC));
+    return memfd_create("raftfs preview", MFD_CLOEXEC);
 }
 
 static int take_answer(const int fds[4], GString *out, struct errmsg *msg)

@@ -8,9 +8,7 @@
 #define USER_PROCESS_FDS 4
 
 /* If we are root, it runs as `who`, or as nobody for root. It leads a session of its own. option: or NULL. fds become
- * its first descriptors, and must lie above those. False: it was not started. */
+ * its only descriptors, as in spawn.h. False: it was not started. */
 bool user_process_start(const char *program, const char *mode, const char *option,
                         const struct volume_caller *who, const int fds[USER_PROCESS_FDS],
                         pid_t *ret);
-/* Closes a descriptor, and returns a duplicate that is fit for `fds`; or -1, also for a negative one. */
-int user_process_move_fd(int fd);

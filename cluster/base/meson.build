@@ -3,7 +3,7 @@ version_arg = '-DRAFTFS_VERSION="@0@"'.format(meson.project_version())
 base_lib = static_library('base',
   'arena.c', 'buf.c', 'clock.c', 'codec.c', 'conf.c', 'direct_write.c', 'disk_posix.c', 'durable.c', 'err.c', 'fd.c',
   'identity.c', 'job_access.c', 'level.c', 'log.c', 'log_syslog.c', 'msg.c', 'parallel.c', 'periodic.c', 'proc.c', 'program.c', 'progress.c', 'rng.c',
-  'settings.c', 'task_pool.c', 'thread.c',
+  'settings.c', 'spawn.c', 'task_pool.c', 'thread.c',
   'net/addr.c', 'net/busy_poll.c', 'net/delay_window.c', 'net/detour.c', 'net/interface.c', 'net/own_address.c', 'net/resolve.c', 'net/tcp_stall.c',
   'net/name_watch.c', 'net/refusal_mark.c', 'net/tls.c', 'net/tls_der.c', 'net/tls_pem.c', 'net/tlsgen.c',
   'placement/capacity.c', 'placement/placement.c', 'placement/planner.c',

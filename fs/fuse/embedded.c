@@ -4,7 +4,6 @@
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -19,6 +18,7 @@
 #include "cluster/base/limits.h"
 #include "cluster/base/log.h"
 #include "cluster/base/program.h"
+#include "cluster/base/spawn.h"
 #include "cluster/setup/cluster_init.h"
 #include "cluster/survey/members.h"
 #include "cluster/survey/records.h"
@@ -51,8 +51,6 @@ struct embedded {
     bool supervising;
 };
 
-extern char **environ;
-
 /* raftfsd beside raftfs or in its sbin when installed, at the top of a build tree, else on PATH. */
 static char *find_raftfsd(void)
 {
@@ -76,39 +74,29 @@ static int spawn_child(struct embedded *e, struct child *c)
     char *log = g_strdup_printf("%s/%s.log", e->dir, c->name);
     char fd[12];
     (void)snprintf(fd, sizeof(fd), "%d", CHILD_PARENT_FD);
-    char *argv[] = {(char *)"raftfsd", (char *)"-c", conf, (char *)"--parent-fd", fd, NULL};
     g_auto(GStrv) env = node_environment();
-    posix_spawn_file_actions_t actions;
-    posix_spawnattr_t attr;
-    sigset_t none, usual;
-    int err;
+    const int out = open(log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+    const struct spawn node = {
+        .program = e->raftfsd,
+        .argv = (const char *[]){"raftfsd", "-c", conf, "--parent-fd", fd, NULL},
+        .env = (const char *const *)env,
+        .fds = (const int[]){SPAWN_DEV_NULL, out, out, [CHILD_PARENT_FD] = e->pipe[0]},
+        .n_fds = CHILD_PARENT_FD + 1,
+        /* What whoever called us had open, a lock perhaps, is not for a daemon to keep. */
+        .closes_other_fds = true,
+        /* Ctrl-C of a raftfs -f is for raftfs to pass on, and raftfs has not left its caller's session yet. */
+        .has_own_session = true,
+        .signals = SPAWN_SIGNALS_UNBLOCKED,
+    };
+    const pid_t pid = out < 0 ? -errno : spawn_start(&node);
 
-    (void)sigemptyset(&none);
-    (void)sigemptyset(&usual);
-    (void)sigaddset(&usual, SIGPIPE);
-    posix_spawnattr_init(&attr);
-    posix_spawnattr_setsigmask(&attr, &none);
-    posix_spawnattr_setsigdefault(&attr, &usual);
-    /* Ctrl-C of a raftfs -f is for raftfs to pass on, and raftfs has not left its caller's session yet. */
-    posix_spawnattr_setflags(&attr,
-                             POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF | POSIX_SPAWN_SETSID);
-    posix_spawn_file_actions_init(&actions);
-    posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-    posix_spawn_file_actions_addopen(&actions, STDOUT_FILENO, log, O_WRONLY | O_CREAT | O_APPEND,
-                                     0600);
-    posix_spawn_file_actions_adddup2(&actions, STDOUT_FILENO, STDERR_FILENO);
-    posix_spawn_file_actions_adddup2(&actions, e->pipe[0], CHILD_PARENT_FD);
-    /* What whoever called us had open, a lock perhaps, is not for a daemon to keep. */
-    posix_spawn_file_actions_addclosefrom_np(&actions, CHILD_PARENT_FD + 1);
-    err = posix_spawn(&c->pid, e->raftfsd, &actions, &attr, argv, env);
-    posix_spawn_file_actions_destroy(&actions);
-    posix_spawnattr_destroy(&attr);
+    if (out >= 0)
+        (void)close(out);
     g_free(conf);
     g_free(log);
-    if (err) {
-        c->pid = 0;
-        return err_from_errno(err);
-    }
+    if (pid < 0)
+        return err_from_errno(-pid);
+    c->pid = pid;
     c->started_ns = clock_mono_ns();
     return 0;
 }

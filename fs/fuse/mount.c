@@ -3,20 +3,17 @@
 #include <fcntl.h>
 #include <libmount/libmount.h>
 #include <signal.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mount.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 #include "fs/fuse/mount.h"
 #include "cluster/base/fd.h"
+#include "cluster/base/spawn.h"
 #include "cluster/base/text/shorten.h"
-
-extern char **environ;
 
 bool mount_covers(const char *dir, const char *path)
 {
@@ -54,18 +51,12 @@ dev_t mount_device(const char *at)
 /* As root by a system call, else by fusermount3, which may unmount what its user mounted. */
 static int unmount_lazily(const char *path)
 {
-    char *argv[] = {(char *)"fusermount3", (char *)"-u", (char *)"-z",
-                    (char *)"-q",          (char *)path, NULL};
-    pid_t pid;
-    int status = 0;
+    const char *argv[] = {"fusermount3", "-u", "-z", "-q", path, NULL};
 
     if (umount2(path, MNT_DETACH) == 0)
         return 0;
-    if (posix_spawnp(&pid, argv[0], NULL, NULL, argv, environ) != 0)
-        return -ERR_IO;
-    while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
-        ;
-    return WIFEXITED(status) && WEXITSTATUS(status) == 0 ? 0 : -ERR_IO;
+    const pid_t pid = spawn_start(&(struct spawn){argv[0], argv});
+    return pid > 0 && spawn_wait(pid) == 0 ? 0 : -ERR_IO;
 }
 
 #define SYMLINKS_MAX 40 /* in one path, as in Linux */

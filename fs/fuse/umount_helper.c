@@ -8,7 +8,6 @@
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,6 +19,7 @@
 #include "cluster/base/clock.h"
 #include "cluster/base/log.h"
 #include "cluster/base/proc.h"
+#include "cluster/base/spawn.h"
 #include "fs/fuse/mount.h"
 
 #define TYPE      "fuse.raftfs"
@@ -190,22 +190,18 @@ int umount_helper_find(const char *absolute_path, struct mount_holder *ret, stru
 /* umount(8) itself knows all the options, the messages and who may unmount what. */
 static int run_umount(int argc, char **argv)
 {
-    char **args = g_new0(char *, (size_t)argc + 2);
-    pid_t pid;
-    int status;
+    g_autofree const char **args = g_new0(const char *, (size_t)argc + 2);
 
-    args[0] = (char *)"umount";
+    args[0] = "umount";
     /* umount(8) has resolved the path, but does not pass -c on, which only root may give. Without it, a
      * stat(2) of a bind mount would wait for the cluster, also at shutdown. */
-    args[1] = (char *)(getuid() == 0 && argv[1][0] == '/' ? "-ic" : "-i");
+    args[1] = getuid() == 0 && argv[1][0] == '/' ? "-ic" : "-i";
     memcpy(args + 2, argv + 1, (size_t)(argc - 1) * sizeof(*args));
     (void)signal(SIGCHLD, SIG_DFL);
-    int err = posix_spawn(&pid, UMOUNT, NULL, NULL, args, environ);
-    g_free(args);
-    if (err == 0 && waitpid(pid, &status, 0) < 0)
-        err = errno;
-    if (err) {
-        (void)fprintf(stderr, UMOUNT_HELPER_NAME ": " UMOUNT ": %s\n", strerror(err));
+    const pid_t pid = spawn_start(&(struct spawn){UMOUNT, args});
+    const int status = pid < 0 ? pid : spawn_wait(pid);
+    if (status < 0) {
+        (void)fprintf(stderr, UMOUNT_HELPER_NAME ": " UMOUNT ": %s\n", strerror(-status));
         return MNT_EX_SYSERR;
     }
     return WIFEXITED(status) ? WEXITSTATUS(status) : MNT_EX_FAIL;

@@ -2,12 +2,12 @@
 #include "cluster/ctl/join/subprocess.h"
 
 #include <errno.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
 #include "cluster/base/fd.h"
+#include "cluster/base/spawn.h"
 
 #define OUTPUT_MAX KIB(64)
 #define POLL_US    10000
@@ -38,21 +38,15 @@ static void show_new_lines(struct error_filter *f)
 /* Returns the status, or a negative errno. */
 static int spawn_and_wait(const char *const *argv, int in, int out, struct error_filter *errors)
 {
-    posix_spawn_file_actions_t actions;
-    pid_t pid;
     int status = 0;
     (void)fflush(stdout);
     /* If our parent has left SIGCHLD ignored, waitpid would get no status. */
     (void)signal(SIGCHLD, SIG_DFL);
-    posix_spawn_file_actions_init(&actions);
-    posix_spawn_file_actions_adddup2(&actions, in, STDIN_FILENO);
-    posix_spawn_file_actions_adddup2(&actions, out, STDOUT_FILENO);
-    if (errors->fd >= 0)
-        posix_spawn_file_actions_adddup2(&actions, errors->fd, STDERR_FILENO);
-    int no = posix_spawnp(&pid, argv[0], &actions, NULL, (char *const *)argv, environ);
-    posix_spawn_file_actions_destroy(&actions);
-    if (no != 0)
-        return -no;
+    const pid_t pid =
+        spawn_start(&(struct spawn){argv[0], argv, .fds = (const int[]){in, out, errors->fd},
+                                    .n_fds = errors->fd >= 0 ? 3 : 2});
+    if (pid < 0)
+        return pid;
     for (pid_t ended = -1; ended != pid;) {
         ended = waitpid(pid, &status, errors->fd >= 0 ? WNOHANG : 0);
         if (ended < 0 && errno != EINTR)

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/ctl/remote/ssh_master.h"
 
-#include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
-#include <sys/wait.h>
 #include <unistd.h>
 #include "cluster/base/fd.h"
+#include "cluster/base/spawn.h"
 
 /* The idle time after which a master ends by itself, in case the janitor is killed too. */
 #define PERSIST "5m"
@@ -17,7 +17,7 @@ static const char janitor_script[] =
 /* A process of its own cleans up, because we may be killed. It waits for the end of a pipe that only we write. */
 static struct {
     char *dir; /* of the sockets; NULL: there is no janitor */
-    GPid pid;
+    pid_t pid;
     int pipe;
     unsigned n_sockets;
 } janitor;
@@ -35,17 +35,10 @@ static char *make_directory(void)
     return NULL;
 }
 
-/* A signal from the terminal, or to our process group, must not reach it. */
-static void leave_session(void *)
-{
-    (void)setsid();
-}
-
 static void await_janitor(void)
 {
     close_fd(&janitor.pipe);
-    while (waitpid(janitor.pid, NULL, 0) < 0 && errno == EINTR)
-        ;
+    (void)spawn_wait(janitor.pid);
 }
 
 static bool start_janitor(const char *ssh)
@@ -54,10 +47,16 @@ static bool start_janitor(const char *ssh)
     if (!dir)
         return false;
     const char *argv[] = {"/bin/sh", "-c", janitor_script, "end_masters", dir, ssh, NULL};
-    const GSpawnFlags flags = G_SPAWN_DO_NOT_REAP_CHILD | G_SPAWN_CLOEXEC_PIPES |
-                              G_SPAWN_STDOUT_TO_DEV_NULL | G_SPAWN_STDERR_TO_DEV_NULL;
-    if (!g_spawn_async_with_pipes(NULL, (char **)argv, NULL, flags, leave_session, NULL,
-                                  &janitor.pid, &janitor.pipe, NULL, NULL, NULL)) {
+    int ends[2] = {-1, -1};
+    (void)!pipe2(ends, O_CLOEXEC); /* without it, the start fails */
+    const int fds[] = {ends[0], SPAWN_DEV_NULL, SPAWN_DEV_NULL};
+    janitor.pid = spawn_start(&(struct spawn){argv[0], argv, .fds = fds, .n_fds = ARRAY_LEN(fds),
+                                              .closes_other_fds = true, .has_own_session = true,
+                                              .signals = SPAWN_SIGNALS_UNBLOCKED});
+    janitor.pipe = ends[1];
+    close_fd(&ends[0]);
+    if (janitor.pid < 0) {
+        close_fd(&janitor.pipe);
         (void)rmdir(dir);
         return false;
     }

@@ -5,12 +5,11 @@
 #include <fcntl.h>
 #include <linux/fuse.h>
 #include <poll.h>
-#include <signal.h>
-#include <spawn.h>
 #include <sys/ioctl.h>
 #include <sys/prctl.h>
 #include <unistd.h>
 #include "cluster/base/log.h"
+#include "cluster/base/spawn.h"
 #include "fs/fuse/kcache/kcache.h"
 
 enum { DEVICE, WAKE, USERS, GUARD_FDS }; /* the guard's descriptors */
@@ -42,26 +41,14 @@ int guard_main(void)
     return 0;
 }
 
+/* It must outlive raftfs, even if both get a signal. It inherits the socket of auto_unmount. 0 or an errno. */
 static int spawn(const int fds[GUARD_FDS])
 {
-    char name[] = GUARD_NAME, *argv[] = {name, NULL};
-    posix_spawn_file_actions_t actions;
-    posix_spawnattr_t attr;
-    sigset_t all;
-    pid_t pid;
+    const pid_t pid = spawn_start(&(struct spawn){
+        "/proc/self/exe", (const char *[]){GUARD_NAME, NULL}, .dir = "/", .fds = fds,
+        .n_fds = GUARD_FDS, .has_own_session = true, .signals = SPAWN_SIGNALS_BLOCKED});
 
-    (void)sigfillset(&all); /* it must outlive raftfs, even if both get a signal */
-    posix_spawnattr_init(&attr);
-    posix_spawnattr_setsigmask(&attr, &all);
-    posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSID);
-    posix_spawn_file_actions_init(&actions);
-    for (int i = 0; i < GUARD_FDS; i++)
-        posix_spawn_file_actions_adddup2(&actions, fds[i], i);
-    posix_spawn_file_actions_addchdir_np(&actions, "/");
-    int err = posix_spawn(&pid, "/proc/self/exe", &actions, &attr, argv, environ);
-    posix_spawn_file_actions_destroy(&actions);
-    posix_spawnattr_destroy(&attr);
-    return err;
+    return pid < 0 ? -pid : 0;
 }
 
 void guard_start(struct guard *g, int first_device)

@@ -6,10 +6,10 @@
 #include <poll.h>
 #include <signal.h>
 #include <sys/socket.h>
-#include <sys/wait.h>
 #include <unistd.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/fd.h"
+#include "cluster/base/spawn.h"
 #include "cluster/client/client.h"
 #include "mr/base/compression.h"
 #include "mr/location.h"
@@ -122,13 +122,9 @@ static bool start(const struct digest_reader *r, struct process *p)
     int pair[2];
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) < 0)
         return false;
-    int theirs = user_process_move_fd(pair[1]);
-    int null = user_process_move_fd(open("/dev/null", O_WRONLY | O_CLOEXEC));
-    const bool started = theirs >= 0 && null >= 0 &&
-                         user_process_start(r->program, "digest", NULL, r->who,
-                                            (const int[]){theirs, theirs, null, null}, &p->pid);
-    close_fd(&theirs);
-    close_fd(&null);
+    const int fds[] = {pair[1], pair[1], SPAWN_DEV_NULL, SPAWN_DEV_NULL};
+    const bool started = user_process_start(r->program, "digest", NULL, r->who, fds, &p->pid);
+    close_fd(&pair[1]);
     p->socket = pair[0];
     if (!started)
         close_fd(&p->socket);
@@ -138,8 +134,7 @@ static bool start(const struct digest_reader *r, struct process *p)
 static void stop(struct process *p)
 {
     kill(-p->pid, SIGKILL);
-    while (waitpid(p->pid, NULL, 0) < 0 && errno == EINTR)
-        continue;
+    (void)spawn_wait(p->pid);
     close_fd(&p->socket);
 }
 

@@ -2,15 +2,14 @@
 #include "mr/service/worker/fork_server.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <glib.h>
 #include <pthread.h>
 #include <signal.h>
-#include <spawn.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
+#include "cluster/base/spawn.h"
 #include "mr/task/taskio.h"
 
 #define REPLY_TIMEOUT_S 10
@@ -42,8 +41,7 @@ static void stop(struct fork_server *s)
     close(s->fd);
     s->fd = -1;
     kill(s->pid, SIGKILL);
-    while (waitpid(s->pid, NULL, 0) < 0 && errno == EINTR)
-        ;
+    (void)spawn_wait(s->pid);
 }
 
 void fork_server_destroy(struct fork_server *s)
@@ -57,32 +55,20 @@ void fork_server_destroy(struct fork_server *s)
 
 /* --- launching -------------------------------------------------------------------------------- */
 
-/* Not fork(2): until its exec a child would run the handlers that raftfsd has installed, and a
- * signal meant for it would reach raftfsd through the pipe that both write to. */
 static int spawn(const char *path, int socket, pid_t *ret)
 {
-    char *argv[] = {(char *)"raftfs-task", (char *)"start", NULL};
-    char *env[] = {(char *)"LD_BIND_NOW=1", (char *)MALLOC, NULL}; /* once, and not in each task */
-    posix_spawn_file_actions_t actions;
-    posix_spawnattr_t attr;
-    sigset_t all;
-    sigfillset(&all);
-    posix_spawnattr_init(&attr);
-    posix_spawnattr_setsigmask(&attr, &all);
-    posix_spawnattr_setsigdefault(&attr, &all);
-    posix_spawnattr_setflags(&attr,
-                             POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
-    posix_spawn_file_actions_init(&actions);
-    int no = posix_spawn_file_actions_adddup2(&actions, socket, START_SOCKET);
-    for (int i = START_SOCKET + 1; i < START_FDS_LOW && no == 0; i++)
-        no = posix_spawn_file_actions_addopen(&actions, i, "/dev/null", O_RDWR, 0);
-    if (no == 0)
-        no = posix_spawn_file_actions_addclosefrom_np(&actions, START_FDS_LOW);
-    if (no == 0)
-        no = posix_spawn(ret, path, &actions, &attr, argv, env);
-    posix_spawn_file_actions_destroy(&actions);
-    posix_spawnattr_destroy(&attr);
-    return -no;
+    const char *argv[] = {"raftfs-task", "start", NULL};
+    const char *env[] = {"LD_BIND_NOW=1", MALLOC, NULL}; /* once, and not in each task */
+    int fds[START_FDS_LOW];
+    for (int i = 0; i < START_FDS_LOW; i++)
+        fds[i] = i == START_SOCKET ? socket : SPAWN_DEV_NULL;
+    const pid_t pid = spawn_start(&(struct spawn){
+        path, argv, env, .fds = fds, .n_fds = START_FDS_LOW, .closes_other_fds = true,
+        .has_own_session = true, .signals = SPAWN_SIGNALS_BLOCKED});
+    if (pid < 0)
+        return pid;
+    *ret = pid;
+    return 0;
 }
 
 static int launch(struct fork_server *s, const char *path)
@@ -91,15 +77,11 @@ static int launch(struct fork_server *s, const char *path)
     int ends[2];
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) < 0)
         return -errno;
-    int theirs = fcntl(ends[1], F_DUPFD_CLOEXEC, START_FDS_LOW), no = theirs < 0 ? -errno : 0;
+    const bool has_timeouts =
+        setsockopt(ends[0], SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout) == 0 &&
+        setsockopt(ends[0], SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout) == 0;
+    const int no = has_timeouts ? spawn(path, ends[1], &s->pid) : -errno;
     close(ends[1]);
-    if (no == 0 && (setsockopt(ends[0], SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout) < 0 ||
-                    setsockopt(ends[0], SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout) < 0))
-        no = -errno;
-    if (no == 0)
-        no = spawn(path, theirs, &s->pid);
-    if (theirs >= 0)
-        close(theirs);
     if (no == 0)
         s->fd = ends[0];
     else
