@@ -1,5 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Allocates inode numbers, from a range that the mount has to itself, and chooses their shards. */
+/*
+ * Allocates inode numbers, from a range that the mount has to itself, and chooses their shards.
+ * A new range comes from shard 0. If the numbers run out while its group is down, creating a file
+ * waits, and so does overwriting one, which needs an inode for the old contents.
+ */
 #include "fs/core/core_impl.h"
 
 #include "cluster/client/locality.h"

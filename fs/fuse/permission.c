@@ -14,6 +14,9 @@
  *
  * The kernel knows more about a caller than /proc shows. Where /proc is not enough, its decision stands. With
  * -o idmap it is never enough, and capabilities_are_known is false: nothing shows which mapping applies.
+ *
+ * So a former owner is not refused with -o idmap, as a hidden process, or in another user namespace
+ * if it sets both times. Nor is user 0, unless it sets an ACL or the mode of an open regular file.
  */
 #include <errno.h>
 #include <fcntl.h>

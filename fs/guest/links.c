@@ -12,6 +12,9 @@
  * file has to be found like any other. The mount's own changes are flushed one by one, to learn
  * their ctime. They could hide a simultaneous rename, so a full search precedes the first.
  *
+ * The node misses the move of a directory that has a remaining link, and a rename while the mount
+ * is changing the file or within seconds after a new link.
+ *
  * The unlink itself searches only briefly: the guest's kernel locks the directory meanwhile, and the
  * file is often closed next. A writable file gets the full search at its next check, since a
  * handover keeps such a handle only if its file has a name.

@@ -2,6 +2,9 @@
 /*
  * Bounds the requests that wait for a lock, since each occupies a thread and a descriptor. No user
  * can take all places of a mount, and no mount or certificate all of the node.
+ *
+ * The node has GUESTS_WAITING_MAX places (2,304). The last 256 are for mounts with fewer than FEW
+ * waiters, and one certificate must leave 128 to the others. A low RLIMIT_NOFILE shrinks all three.
  */
 #include <sys/resource.h>
 #include "cluster/base/log.h"

@@ -162,7 +162,7 @@ for _ in range(rounds):
         select.select([], [], [], 0.02)
         got = outcome(send, here)
     if mount in keep_nothing and "O_PATH" in what and got == "ESTALE" and os.fstat(local.path_fd).st_nlink == 0:
-        continue  # the guest's node cannot tell where it was removed, see raftfs(7)
+        continue  # the guest's node cannot tell where it was removed, see raftfs-guests(7)
     if what == "write":
         written.add(fds[0])
     compare(f"{mount}{i} (inode {os.fstat(fds[1]).st_ino}): {what} {names} {args}", got, wanted)

@@ -7,6 +7,10 @@
  * through the page cache overwrites the padding, but a direct one (O_APPEND, O_DIRECT) does not. So the page is
  * dropped after such a write is executed, and before any reply shows the new size.
  *
+ * A read still returns the padding if Linux preempts it after it has found the page, if an earlier
+ * READ has waited for EOF_PAGE_WAIT_NS, or if another call, such as a chmod, brings the new size at
+ * that very moment.
+ *
  * There is one struct eof_page for each open file, on the mount of a guest too. Unless the file's end was read
  * since the last drop, nothing here waits or notifies the kernel. Any thread may call. Offsets are in bytes.
  */

@@ -6,6 +6,10 @@
  * fetched ahead of sequential readers and of walks. It uses them only under a lease, during which the node delays changes,
  * or after the node has confirmed them for this very request. The kernel is told nothing of this, and asks each time.
  *
+ * Nothing is kept for O_DIRECT, or of a file that is locked or open for writing here. A file that
+ * was opened ahead may stay open on the node for a second, or for a minute if the connection breaks
+ * or this process crashes, and so keeps its space if it is removed meanwhile.
+ *
  * Any thread. Errors are the codes of err.h.
  */
 #pragma once
