@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * daemon.h - what the files of the FUSE daemon share. README.md lists them.
+ * daemon.h - what the files of the FUSE daemon share.
  */
 #pragma once
 

@@ -1,5 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* walk_pace.h - how many threads of a walk may work, judged by the times of its commits. README.md has the rules. */
+/*
+ * walk_pace.h - how many threads of a walk may work, judged by the times of its commits.
+ *
+ * A commit is *slow* if it takes more than twice as long as the walk's fastest in the same group.
+ * It has probably waited in a queue, as those of programs then do. A slow commit stops one thread,
+ * and any other starts one. If only two are left, the thread rests twice as long as its slow commit
+ * took, 250 ms at most. Commits that fail, or that write-back only logs, are not timed.
+ */
 #pragma once
 
 #include <stdint.h>
