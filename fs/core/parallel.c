@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The implementation of fs/parallel.h. */
 #include "fs/parallel.h"
 
 #include "cluster/base/parallel.h"
