@@ -55,7 +55,7 @@ static bool compare_judge(const struct run *r, const struct msg_check_pieces *a,
         (void)errmsg_set(msg, -ERR_STALE, "damaged data was overwritten during the check");
     else if (a->status == ERR_NOT_FOUND)
         (void)errmsg_set(msg, -ERR_NOT_FOUND,
-                         "it no longer has that state: it was restarted, or got a snapshot");
+                         "it no longer has that state: it was restarted, or got a state transfer");
     else
         (void)errmsg_set(msg, -(int)a->status, "its state cannot be read: %s", err_text(a->status));
     return false;

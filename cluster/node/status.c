@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What a node tells about itself and the cluster, to anybody, at once, from what it knows. */
+#include "cluster/base/level.h"
 #include "cluster/node/snapshot/reclaim.h"
 #include "cluster/node/flow/saturation.h"
 #include "cluster/node/level_raise.h"
@@ -86,7 +87,7 @@ static const char *repair_note(struct node *n, const struct group *g, const stru
     uint64_t bytes;
     if (snapshot_incoming(g, &bytes))
         return arena_printf(a,
-                            "damaged: repairing from its peers, receiving a snapshot: "
+                            "damaged: repairing from its peers, receiving a state transfer: "
                             "%" G_GUINT64_FORMAT " MiB so far",
                             bytes >> 20);
     if (s->leader == RAFT_NONE)
@@ -121,6 +122,13 @@ static const char *refill_note(struct node *n)
                             transfer_room_has_removed(g) ? "removed" : "damaged", g->gid, how);
     }
     return NULL;
+}
+
+/* The health check of level 10 knows this note by its first words, and would report other words as a fault. */
+static const char *transfer_note(struct node *n, uint64_t bytes)
+{
+    return arena_printf(&n->scratch, "receiving a %s: %" G_GUINT64_FORMAT " MiB so far",
+                        node_level(n) >= LEVEL_11 ? "state transfer" : "snapshot", bytes >> 20);
 }
 
 static const char *clock_note(struct node *n)
@@ -171,8 +179,7 @@ static const char *status_note(struct node *n, const struct group *g, const stru
     if (s->suspect)
         return repair_note(n, g, s);
     if (snapshot_incoming(g, &bytes))
-        return arena_printf(a, "receiving a snapshot: %" G_GUINT64_FORMAT " MiB so far",
-                            bytes >> 20);
+        return transfer_note(n, bytes);
     if (space_paused(n))
         return "the disk is full: the log waits for space, nothing is acknowledged";
     if (group_is_full(g))

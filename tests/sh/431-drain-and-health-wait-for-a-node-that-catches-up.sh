@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: cluster/survey
-# A node receives a snapshot at a rate that makes it last. Everything that reports on the cluster says so,
+# A node receives a state transfer at a rate that makes it last. Everything that reports on the cluster says so,
 # and no other node may be drained meanwhile.
 . "$(dirname "$0")/lib.sh"
 need_fuse
@@ -26,7 +26,7 @@ dd if=/dev/urandom of=mnt/big bs=1M count=90 conv=fsync status=none || fail "wri
 node_start $late
 
 say "health, status, .raftfs, the page and the metrics show the transfer"
-progress="n$late receives a snapshot of group 0: .* of .* MB, about .* left"
+progress="n$late receives a state transfer of group 0: .* of .* MB, about .* left"
 shows() { health >health; [ $? = 1 ] && sed -n 2p health | grep -q "^$progress"; }
 wait_for 30 shows || fail "health says: $(cat health)"
 same "$(sed -n 3p health)" "group 0 stops if one more of its nodes fails" "the effect"

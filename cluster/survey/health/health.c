@@ -140,11 +140,17 @@ static bool has_finding(const GArray *findings, uint32_t node, const char *kind)
 static bool is_said_elsewhere(const struct status_node *n)
 {
     static const char *const notes[] = {
-        "no quorum:",           "no leader:",
-        "the new leader's",     "damaged:",
-        "damaged store",        "went back in time:",
-        "receiving a snapshot", "the disk is nearly full",
-        "the disk is full",     "a log write has been",
+        "no quorum:",
+        "no leader:",
+        "the new leader's",
+        "damaged:",
+        "damaged store",
+        "went back in time:",
+        "receiving a snapshot",
+        "the disk is nearly full",
+        "the disk is full",
+        "a log write has been",
+        "receiving a state transfer",
     };
     for (size_t i = 0; i < ARRAY_LEN(notes); i++)
         if (bytes_has_prefix(n->reply->note, bytes_str(notes[i])))

@@ -139,8 +139,8 @@ void unready_describe(const struct unready *u, GString *out)
         [REPLICA_DOWN] = {"has no contact with the leader of", ""},
         [REPLICA_CONNECTING] = {"is connecting to", ""},
         [REPLICA_SUSPECT] = {"is damaged in", ", and votes again when the others have repaired it"},
-        [REPLICA_QUEUED] = {"waits for its turn to get a snapshot of", ""},
-        [REPLICA_SNAPSHOT] = {"receives a snapshot of", ""},
+        [REPLICA_QUEUED] = {"waits for its turn to get a state transfer of", ""},
+        [REPLICA_SNAPSHOT] = {"receives a state transfer of", ""},
         [REPLICA_BEHIND] = {"is behind in the log of", ""},
         [REPLICA_APPLYING] = {"is still applying the log of", ""},
         [REPLICA_DISK_FULL] = {"cannot write for", ", as its disk is full"},
@@ -152,10 +152,12 @@ void unready_describe(const struct unready *u, GString *out)
              ", and does not vote until a sound member refills it, or its disk's read "
              "errors end"},
         [REPLICA_REFILLING] = {"has a damaged store in", ", which is being refilled"},
-        [REPLICA_NO_ROOM] = {"has no room for a snapshot of", ""},
-        [REPLICA_ROOM_NO_MAJORITY] = {"has no room for a snapshot of", " beside its old store"},
-        [REPLICA_ROOM_UNVERIFIED] = {"has no room for a snapshot of", " beside its old store"},
-        [REPLICA_STORE_REMOVED] = {"has removed its old store of", " to receive a snapshot"},
+        [REPLICA_NO_ROOM] = {"has no room for a state transfer of", ""},
+        [REPLICA_ROOM_NO_MAJORITY] = {"has no room for a state transfer of",
+                                      " beside its old store"},
+        [REPLICA_ROOM_UNVERIFIED] = {"has no room for a state transfer of",
+                                     " beside its old store"},
+        [REPLICA_STORE_REMOVED] = {"has removed its old store of", " to receive a state transfer"},
     };
     unsigned state = u->state < ARRAY_LEN(words) ? u->state : REPLICA_READY;
     if (state == REPLICA_SUSPECT && !u->votes) /* so is a replica that moves back to a node */

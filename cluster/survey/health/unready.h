@@ -26,9 +26,10 @@ struct unready {
     bool went_back; /* that is why it is suspect */
     struct gid_list groups;
     uint64_t silent_ms, bytes_done, bytes_left;
-    uint64_t bytes_stuck;            /* of bytes_left, in logs on which it does not gain */
-    uint64_t seconds_left;           /* of the slowest; 0: unknown */
-    uint64_t room_needed, disk_free; /* of the node, for snapshots that do not fit; 0: unknown */
+    uint64_t bytes_stuck;  /* of bytes_left, in logs on which it does not gain */
+    uint64_t seconds_left; /* of the slowest; 0: unknown */
+    uint64_t room_needed,
+        disk_free; /* of the node, for state transfers that do not fit; 0: unknown */
 };
 
 /* Of struct unready, by node. A replica that only waits for an election is not among them. */

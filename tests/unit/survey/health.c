@@ -222,6 +222,15 @@ TEST(what_a_node_notes_is_a_finding)
     finds(&p, "degraded\nn2: its clock is 12 s ahead of most others': set it\n");
 }
 
+TEST(the_note_of_a_state_transfer_is_no_finding_in_the_words_of_either_level)
+{
+    struct play p;
+    begin(&p);
+    p.replies[1].note = bytes_str("receiving a state transfer: 3 MiB so far");
+    p.replies[2].note = bytes_str("receiving a snapshot: 3 MiB so far");
+    finds(&p, "well\n");
+}
+
 TEST(a_half_done_upgrade_is_a_finding)
 {
     struct play p;

@@ -189,8 +189,8 @@ TEST(a_snapshot_is_shown_with_its_progress_and_then_its_effect_in_one_line)
     p.seen[3][2].state = REPLICA_QUEUED;
     p.seen[3][2].bytes_left = 4000000000;
     finds(&p, "degraded\n"
-              "n3 receives a snapshot of groups 1, 2: 2.0 GB of 8.0 GB, about 5 min left\n"
-              "n3 waits for its turn to get a snapshot of group 3: it lacks about 4.0 GB\n"
+              "n3 receives a state transfer of groups 1, 2: 2.0 GB of 8.0 GB, about 5 min left\n"
+              "n3 waits for its turn to get a state transfer of group 3: it lacks about 4.0 GB\n"
               "groups 1-3 stop if one more of their nodes fails\n");
     assert_true(waits(&p));
 }
@@ -204,10 +204,11 @@ TEST(a_snapshot_that_does_not_fit_is_shown_with_the_room_that_it_needs)
     p.counters[2][p.replies[2].n_counters++] =
         (struct counter){bytes_str("snapshot_room_needed"), 9000000000000};
     p.replies[2].disk_free = 2000000000000;
-    finds(&p, "degraded\n"
-              "n3 has no room for a snapshot of group 1: it needs 9.0 TB, and 2.0 TB are free; "
-              "give it more space, or remove files from the cluster\n"
-              "group 1 stops if one more of its nodes fails\n");
+    finds(&p,
+          "degraded\n"
+          "n3 has no room for a state transfer of group 1: it needs 9.0 TB, and 2.0 TB are free; "
+          "give it more space, or remove files from the cluster\n"
+          "group 1 stops if one more of its nodes fails\n");
 }
 
 TEST(no_state_but_ready_is_well_whether_the_leader_or_the_replica_reports_it)
@@ -234,7 +235,7 @@ TEST(a_group_whose_majority_needs_a_replica_that_catches_up_does_not_serve)
           "not serving\n"
           "n2 does not answer (an error); start raftfsd there, or if it is lost: raftfsctl node "
           "replace\n"
-          "n3 receives a snapshot of group 1\n"
+          "n3 receives a state transfer of group 1\n"
           "group 1 does not serve: too few of its nodes are up; start n2 (if that fails, see "
           "raftfs-troubleshooting(7))\n"
           "groups 0, 2, 3 stop if one more of their nodes fails\n");
