@@ -44,12 +44,6 @@ const char *setting_name(enum setting key)
     return setting_record(key) + strlen(SETTING_RECORDS);
 }
 
-const char *setting_file_counter(enum setting key, char name[SETTING_TEXT_MAX])
-{
-    g_snprintf(name, SETTING_TEXT_MAX, "file_%s", setting_name(key));
-    return g_strdelimit(name, "-", '_');
-}
-
 uint64_t setting_default(enum setting key)
 {
     return definitions[key].standard;

@@ -33,8 +33,6 @@ enum setting {
 
 const char *setting_name(enum setting key);   /* "heal-after" */
 const char *setting_record(enum setting key); /* "set/heal-after" */
-/* The status counter in which a node reports the value of its file: "file_heal_after". Returns `name`. */
-const char *setting_file_counter(enum setting key, char name[SETTING_TEXT_MAX]);
 /* What applies if neither a setting nor the node's file has the key. */
 uint64_t setting_default(enum setting key);
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/lost_values.h"
 
+#include "cluster/base/proto/counters.h"
 #include "cluster/kv/lost/lost_keys.h"
 #include "cluster/node/link/request.h"
 #include "cluster/node/replica/cold_read.h"
@@ -8,7 +9,7 @@
 #include "cluster/store/pages/damage.h"
 #include "cluster/store/pages/file_check.h"
 
-uint32_t lost_values_counters(struct node *n, struct counter *ret, uint32_t count, uint32_t max)
+void lost_values_counters(struct node *n, struct counter_list *list)
 {
     uint64_t damaged = 0, lost = 0;
     for (guint i = 0; i < n->groups->len; i++) {
@@ -20,15 +21,10 @@ uint32_t lost_values_counters(struct node *n, struct counter *ret, uint32_t coun
         damaged += counts.damaged - counts.lost;
         lost += counts.lost;
     }
-    const struct counter all[] = {
-        {bytes_str("pages_damaged"), n->counters.pages_damaged},
-        {bytes_str("pages_repaired"), n->counters.pages_repaired},
-        {bytes_str("values_damaged"), damaged},
-        {bytes_str("values_lost"), lost},
-    };
-    for (size_t i = 0; i < ARRAY_LEN(all) && count < max; i++)
-        ret[count++] = all[i];
-    return count;
+    counter_add(list, COUNTER_pages_damaged, n->counters.pages_damaged);
+    counter_add(list, COUNTER_pages_repaired, n->counters.pages_repaired);
+    counter_add(list, COUNTER_values_damaged, damaged);
+    counter_add(list, COUNTER_values_lost, lost);
 }
 
 int serve_lost_list(struct conn *c, uint64_t id, struct bytes body)

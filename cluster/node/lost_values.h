@@ -4,7 +4,7 @@
 
 #include "cluster/node/link/conn.h"
 
-/* Adds to the `count` counters of a status, and returns their new number. */
-uint32_t lost_values_counters(struct node *n, struct counter *ret, uint32_t count, uint32_t max);
+/* Adds the counters of damaged pages and values to a status. */
+void lost_values_counters(struct node *n, struct counter_list *list);
 /* LOST_LIST, for the table of serve.c. */
 int serve_lost_list(struct conn *c, uint64_t id, struct bytes body);

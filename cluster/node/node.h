@@ -82,7 +82,7 @@ struct node_config {
     bool fixed_groups; /* for the simulator: the planner creates none */
 };
 
-struct counter;
+struct counter_list;
 
 struct node_env {
     struct disk *disk;
@@ -110,9 +110,8 @@ struct node_env {
     /* The private keys on this machine (base/proto/client_cert.h), valid until the next call. The function and
      * its result may be NULL. */
     const struct msg_held_keys *(*held_keys)(void *ctx);
-    /* Counters for status of those who run beside the node; at most `max`. Returns their number.
-     * Names must be static. May be NULL. */
-    uint32_t (*more_counters)(void *ctx, struct counter *ret, uint32_t max);
+    /* Adds to the status the counters of those who run beside the node. May be NULL. */
+    void (*more_counters)(void *ctx, struct counter_list *list);
     void *ctx;
 };
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What a node tells about itself and the cluster, to anybody, at once, from what it knows. */
 #include "cluster/base/level.h"
+#include "cluster/base/proto/counters.h"
 #include "cluster/node/snapshot/reclaim.h"
 #include "cluster/node/flow/saturation.h"
 #include "cluster/node/level_raise.h"
@@ -269,20 +270,8 @@ static void fill_group(struct node *n, struct group *g, struct group_status *ret
     imports_status(g->imports, &n->scratch, ret);
 }
 
-/* "sent_append": raft messages by type. */
-static uint32_t fill_sent(struct node *n, struct counter *ret, uint32_t count, uint32_t max)
-{
-    for (unsigned i = 1; i < ARRAY_LEN(n->counters.sent) && count < max; i++) {
-        char *name = arena_printf(&n->scratch, "sent_%s", raft_msg_name((enum raft_msg_type)i));
-        for (char *p = name; *p; p++)
-            *p = g_ascii_tolower(*p);
-        ret[count++] = (struct counter){bytes_str(name), n->counters.sent[i]};
-    }
-    return count;
-}
-
 /* disk_total and disk_room are for df(1) at mounts (fs/core/disks.c). */
-static uint32_t fill_counters(struct node *n, struct counter *ret, uint32_t max)
+static void fill_counters(struct node *n, struct counter_list *list)
 {
     const struct node_counters *c = &n->counters;
     const struct group *first = g_ptr_array_index(n->groups, 0);
@@ -304,122 +293,116 @@ static uint32_t fill_counters(struct node *n, struct counter *ret, uint32_t max)
         waits += waits_count(g->waits);
         locked_out += lock_queue_count(g->stages->lock_queue);
     }
-    const struct {
-        const char *name;
-        uint64_t value;
-    } all[] = {
-        {"rounds", c->rounds},
-        {"log_syncs", c->log_syncs},
-        {"read_hang_ms", read_hang_ms(n)},
-        {"log_sync_us", c->log_sync_us},
-        {"log_sync_bytes", c->log_sync_bytes},
-        {"log_busy_percent", load.log_percent},
-        {"link_busy_percent", load.link_percent},
-        {"write_wait_ms", load.write_ms},
-        {"write_queue_bytes", n->queued_write_bytes},
-        {"asks_resent", c->asks_resent},
-        {"writes_queued", c->stages[STAGE_WINDOW].waits},
-        {"control_frames_sent", c->control_frames_sent},
-        {"relayed_bytes", c->relayed_bytes},
-        {"chains_aborted", c->chains_aborted},
-        {"padding_bytes", c->padding_bytes},
-        {"log_bytes", wal_bytes(n->wal)},
-        {"entries_applied", c->entries_applied},
-        {"proposals", c->proposals},
-        {"reads", c->reads},
-        {"lease_reads", c->lease_reads},
-        {"leased_reads", c->leased_reads},
-        {"turns", c->turns},
-        {"turns_expired", c->turns_expired},
-        {"follower_reads", c->follower_reads},
-        {"cold_reads", n->prefetcher.n_started},
-        {"cold_reads_pending", n->prefetcher.n_running},
-        {"bulk_reads", n->prefetcher.n_bulk_started},
-        {"apply_backlogs", c->apply_backlogs},
-        {"refused", c->refused},
-        {"client_requests", c->client_requests},
-        {"client_bytes_received", c->client_bytes_received},
-        {"client_bytes_sent", c->client_bytes_sent},
-        {"waits", waits},
-        {"waiting_for_locks", locked_out},
-        {"waits_for_locks", c->lock_waits},
-        {"waits_for_locks_refused", c->lock_refusals},
-        {"mounts_told", mounts.listeners},
-        {"recalls", mounts.recalls},
-        {"waits_for_mounts", mounts.waits},
-        {"waits_for_silent_mounts", mounts.waited_out},
-        {"slow_mounts", mounts.n_slow},
-        {"delegations", delegated.delegations},
-        {"delegations_dirty", delegated.dirty},
-        {"delegations_recalled", delegated.recalled},
-        {"delegation_wait_ms", delegated.waited_ms},
-        {"delegation_losses", delegated.losses},
-        {"delegation_recalls", c->delegation_recalls},
-        {"delegation_revocations", c->delegation_revocations},
-        {"delegation_evictions", c->delegation_evictions},
-        {"detours", detour_list(n).n_all},
-        {"forwarded_connections", forward_count(n)},
-        {"forwarded_bytes", n->env.net->forwarded_bytes},
-        {"connections", g_queue_get_length(&n->conn_list)},
-        {"bootstrap_pending", bootstrap_is_pending(first)},
-        {"zone_pending", zone_is_pending(n)},
-        {"heal_after_s", node_setting(n, SETTING_HEAL_AFTER)},
-        {"heal_nodes_due", healing.nodes_due},
-        {"heal_groups_rebuilding", healing.rebuilding},
-        {"heal_groups_blocked", healing.blocked},
-        {"heal_paused", healing.paused},
-        {"level", level_reported(n)},
-        {"level_due", n->level_due},
-        {"level_newest", n->config.level_max},
-        {"refused_programs", too_old_count(n)},
-        {"older_clients", level_older_clients(n)},
-        {"older_sessions", behind},
-        {"older_mounts", behind ? sessions_mounts_behind(first->sessions, n->config.level_max) : 0},
-        {"request_bytes", n->request_bytes},
-        {"raft_frames_sent", c->raft_frames_sent},
-        {"raft_frames_received", c->raft_frames_received},
-        {"raft_received", c->raft_received},
-        {"raft_dropped", c->raft_dropped},
-        {"append_bytes_sent", c->append_bytes_sent},
-        {"log_bytes_read", c->log_bytes_read},
-        {"log_reads_failed", c->log_reads_failed},
-        {"log_archive_bytes", archive_bytes(wal_archive(n->wal))},
-        {"flushes", c->flushes},
-        {"garbage_bytes", upkeep_garbage(n)},
-        {"garbage_copied", c->garbage_copied},
-        {"garbage_freed", c->garbage_freed},
-        {"store_waits", c->store_waits},
-        {"snapshots_sent", c->snapshots_sent},
-        {"snapshots_installed", c->snapshots_installed},
-        {"repairs", c->repairs},
-        {"snapshots_resumed", c->snapshots_resumed},
-        {"snapshot_bytes_sent", c->snapshot_bytes_sent},
-        {"snapshot_bytes_received", c->snapshot_bytes_received},
-        {"snapshot_bytes_reused", c->snapshot_bytes_reused},
-        {"snapshot_room_needed", transfer_room_needed(n)},
-        {"checkpoints", c->checkpoints},
-        {"disk_total", space_total(n)},
-        {"disk_room", space_room(n)},
-        {"disk_low", n->low_space},
-        {"certificate_ends", MIN(own_ends, authority_ends)},
-        {"own_certificate_ends", own_ends},
-        {"authority_ends", authority_ends},
-        {"clock_ahead_ms", (uint64_t)MAX(clocks_off_ms(n), 0)},
-        {"clock_behind_ms", (uint64_t)MAX(-clocks_off_ms(n), 0)},
-    };
-    uint32_t count = 0;
-    for (size_t i = 0; i < ARRAY_LEN(all) && count < max; i++)
-        ret[count++] = (struct counter){bytes_str(all[i].name), all[i].value};
+    counter_add(list, COUNTER_rounds, c->rounds);
+    counter_add(list, COUNTER_log_syncs, c->log_syncs);
+    counter_add(list, COUNTER_read_hang_ms, read_hang_ms(n));
+    counter_add(list, COUNTER_log_sync_us, c->log_sync_us);
+    counter_add(list, COUNTER_log_sync_bytes, c->log_sync_bytes);
+    counter_add(list, COUNTER_log_busy_percent, load.log_percent);
+    counter_add(list, COUNTER_link_busy_percent, load.link_percent);
+    counter_add(list, COUNTER_write_wait_ms, load.write_ms);
+    counter_add(list, COUNTER_write_queue_bytes, n->queued_write_bytes);
+    counter_add(list, COUNTER_asks_resent, c->asks_resent);
+    counter_add(list, COUNTER_writes_queued, c->stages[STAGE_WINDOW].waits);
+    counter_add(list, COUNTER_control_frames_sent, c->control_frames_sent);
+    counter_add(list, COUNTER_relayed_bytes, c->relayed_bytes);
+    counter_add(list, COUNTER_chains_aborted, c->chains_aborted);
+    counter_add(list, COUNTER_padding_bytes, c->padding_bytes);
+    counter_add(list, COUNTER_log_bytes, wal_bytes(n->wal));
+    counter_add(list, COUNTER_entries_applied, c->entries_applied);
+    counter_add(list, COUNTER_proposals, c->proposals);
+    counter_add(list, COUNTER_reads, c->reads);
+    counter_add(list, COUNTER_lease_reads, c->lease_reads);
+    counter_add(list, COUNTER_leased_reads, c->leased_reads);
+    counter_add(list, COUNTER_turns, c->turns);
+    counter_add(list, COUNTER_turns_expired, c->turns_expired);
+    counter_add(list, COUNTER_follower_reads, c->follower_reads);
+    counter_add(list, COUNTER_cold_reads, n->prefetcher.n_started);
+    counter_add(list, COUNTER_cold_reads_pending, n->prefetcher.n_running);
+    counter_add(list, COUNTER_bulk_reads, n->prefetcher.n_bulk_started);
+    counter_add(list, COUNTER_apply_backlogs, c->apply_backlogs);
+    counter_add(list, COUNTER_refused, c->refused);
+    counter_add(list, COUNTER_client_requests, c->client_requests);
+    counter_add(list, COUNTER_client_bytes_received, c->client_bytes_received);
+    counter_add(list, COUNTER_client_bytes_sent, c->client_bytes_sent);
+    counter_add(list, COUNTER_waits, waits);
+    counter_add(list, COUNTER_waiting_for_locks, locked_out);
+    counter_add(list, COUNTER_waits_for_locks, c->lock_waits);
+    counter_add(list, COUNTER_waits_for_locks_refused, c->lock_refusals);
+    counter_add(list, COUNTER_mounts_told, mounts.listeners);
+    counter_add(list, COUNTER_recalls, mounts.recalls);
+    counter_add(list, COUNTER_waits_for_mounts, mounts.waits);
+    counter_add(list, COUNTER_waits_for_silent_mounts, mounts.waited_out);
+    counter_add(list, COUNTER_slow_mounts, mounts.n_slow);
+    counter_add(list, COUNTER_delegations, delegated.delegations);
+    counter_add(list, COUNTER_delegations_dirty, delegated.dirty);
+    counter_add(list, COUNTER_delegations_recalled, delegated.recalled);
+    counter_add(list, COUNTER_delegation_wait_ms, delegated.waited_ms);
+    counter_add(list, COUNTER_delegation_losses, delegated.losses);
+    counter_add(list, COUNTER_delegation_recalls, c->delegation_recalls);
+    counter_add(list, COUNTER_delegation_revocations, c->delegation_revocations);
+    counter_add(list, COUNTER_delegation_evictions, c->delegation_evictions);
+    counter_add(list, COUNTER_detours, detour_list(n).n_all);
+    counter_add(list, COUNTER_forwarded_connections, forward_count(n));
+    counter_add(list, COUNTER_forwarded_bytes, n->env.net->forwarded_bytes);
+    counter_add(list, COUNTER_connections, g_queue_get_length(&n->conn_list));
+    counter_add(list, COUNTER_bootstrap_pending, bootstrap_is_pending(first));
+    counter_add(list, COUNTER_zone_pending, zone_is_pending(n));
+    counter_add(list, COUNTER_heal_after_s, node_setting(n, SETTING_HEAL_AFTER));
+    counter_add(list, COUNTER_heal_nodes_due, healing.nodes_due);
+    counter_add(list, COUNTER_heal_groups_rebuilding, healing.rebuilding);
+    counter_add(list, COUNTER_heal_groups_blocked, healing.blocked);
+    counter_add(list, COUNTER_heal_paused, healing.paused);
+    counter_add(list, COUNTER_level, level_reported(n));
+    counter_add(list, COUNTER_level_due, n->level_due);
+    counter_add(list, COUNTER_level_newest, n->config.level_max);
+    counter_add(list, COUNTER_refused_programs, too_old_count(n));
+    counter_add(list, COUNTER_older_clients, level_older_clients(n));
+    counter_add(list, COUNTER_older_sessions, behind);
+    counter_add(list, COUNTER_older_mounts, behind ? sessions_mounts_behind(first->sessions, n->config.level_max) : 0);
+    counter_add(list, COUNTER_request_bytes, n->request_bytes);
+    counter_add(list, COUNTER_raft_frames_sent, c->raft_frames_sent);
+    counter_add(list, COUNTER_raft_frames_received, c->raft_frames_received);
+    counter_add(list, COUNTER_raft_received, c->raft_received);
+    counter_add(list, COUNTER_raft_dropped, c->raft_dropped);
+    counter_add(list, COUNTER_append_bytes_sent, c->append_bytes_sent);
+    counter_add(list, COUNTER_log_bytes_read, c->log_bytes_read);
+    counter_add(list, COUNTER_log_reads_failed, c->log_reads_failed);
+    counter_add(list, COUNTER_log_archive_bytes, archive_bytes(wal_archive(n->wal)));
+    counter_add(list, COUNTER_flushes, c->flushes);
+    counter_add(list, COUNTER_garbage_bytes, upkeep_garbage(n));
+    counter_add(list, COUNTER_garbage_copied, c->garbage_copied);
+    counter_add(list, COUNTER_garbage_freed, c->garbage_freed);
+    counter_add(list, COUNTER_store_waits, c->store_waits);
+    counter_add(list, COUNTER_snapshots_sent, c->snapshots_sent);
+    counter_add(list, COUNTER_snapshots_installed, c->snapshots_installed);
+    counter_add(list, COUNTER_repairs, c->repairs);
+    counter_add(list, COUNTER_snapshots_resumed, c->snapshots_resumed);
+    counter_add(list, COUNTER_snapshot_bytes_sent, c->snapshot_bytes_sent);
+    counter_add(list, COUNTER_snapshot_bytes_received, c->snapshot_bytes_received);
+    counter_add(list, COUNTER_snapshot_bytes_reused, c->snapshot_bytes_reused);
+    counter_add(list, COUNTER_snapshot_room_needed, transfer_room_needed(n));
+    counter_add(list, COUNTER_checkpoints, c->checkpoints);
+    counter_add(list, COUNTER_disk_total, space_total(n));
+    counter_add(list, COUNTER_disk_room, space_room(n));
+    counter_add(list, COUNTER_disk_low, n->low_space);
+    counter_add(list, COUNTER_certificate_ends, MIN(own_ends, authority_ends));
+    counter_add(list, COUNTER_own_certificate_ends, own_ends);
+    counter_add(list, COUNTER_authority_ends, authority_ends);
+    counter_add(list, COUNTER_clock_ahead_ms, (uint64_t)MAX(clocks_off_ms(n), 0));
+    counter_add(list, COUNTER_clock_behind_ms, (uint64_t)MAX(-clocks_off_ms(n), 0));
     if (n->env.more_counters)
-        count += n->env.more_counters(n->env.ctx, ret + count, max - count);
-    count = lost_values_counters(n, ret, count, max);
-    count = admission_counters(n, ret, count, max);
-    count = rewound_counters(n, ret, count, max);
-    count = settings_counters(n, ret, count, max);
-    count = reclaim_counters(n, ret, count, max);
-    count = fill_sent(n, ret, scrub_counters(n, ret, count, max), max);
-    count = verdict_counters(n, ret, count, max);
-    return stages_counters(n, ret, count, max);
+        n->env.more_counters(n->env.ctx, list);
+    lost_values_counters(n, list);
+    admission_counters(n, list);
+    rewound_counters(n, list);
+    settings_counters(n, list);
+    reclaim_counters(n, list);
+    scrub_counters(n, list);
+    for (unsigned type = 1; type < ARRAY_LEN(c->sent); type++)
+        counter_add_sent(list, raft_msg_name((enum raft_msg_type)type), c->sent[type]);
+    verdict_counters(n, list);
+    stages_counters(n, list);
 }
 
 /* What it points to is in n->scratch. */
@@ -441,7 +424,9 @@ static struct msg_node_status_reply describe(struct node *n)
     reply.note = bytes_str(status_note(n, first, &s));
     for (guint i = 0; i < reply.n_groups; i++)
         fill_group(n, g_ptr_array_index(n->groups, i), &reply.groups[i]);
-    reply.n_counters = fill_counters(n, reply.counters, COUNTERS);
+    struct counter_list counters = {.arena = a, .all = reply.counters, .max = COUNTERS};
+    fill_counters(n, &counters);
+    reply.n_counters = counters.n;
     return reply;
 }
 

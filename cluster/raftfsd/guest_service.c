@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* guest_service.c - requests of guests: from the loop to a thread, and the answer back. */
 #include "cluster/base/msg.h"
+#include "cluster/base/proto/counters.h"
 #include "cluster/base/thread.h"
 #include "cluster/node/read_only_mounts.h"
 #include "cluster/raftfsd/guest_impl.h"
@@ -316,13 +317,11 @@ struct guest_service *guest_service_create(const struct daemon_conf *conf, const
     return s;
 }
 
-uint32_t guest_service_counters(const struct guest_service *s, struct counter *ret, uint32_t max)
+void guest_service_counters(const struct guest_service *s, struct counter_list *list)
 {
     const unsigned n = s ? s->n_locking : 0;
-    if (n == 0 || max == 0)
-        return 0;
-    ret[0] = (struct counter){bytes_str("guests_locking"), n};
-    return 1;
+    if (n > 0)
+        counter_add(list, COUNTER_guests_locking, n);
 }
 
 static void postpone_end(void *host) /* on the loop's thread, as the next one */

@@ -22,9 +22,9 @@ struct guest_service *guest_service_create(const struct daemon_conf *conf, const
 /* node_env.on_other, on the loop's thread; false: the message is not for this service. */
 bool guest_service_serve(struct guest_service *s, struct net_conn *c, const struct net_peer *from,
                          unsigned type, uint64_t id, struct bytes body);
-/* Writes at most `max` counters, and returns how many. "guests_locking", unless it is 0, is the number of mounts that have
- * kept a file locked for a second or more; a restart would end those locks, because they cannot move. s may be NULL. */
-uint32_t guest_service_counters(const struct guest_service *s, struct counter *ret, uint32_t max);
+/* Adds guests_locking to a status, unless it is 0. That is the number of mounts that have kept a file locked for a
+ * second or more; a restart would end those locks, because they cannot move. s may be NULL. */
+void guest_service_counters(const struct guest_service *s, struct counter_list *list);
 /* On another thread while the loop goes on, because what was written may go to the cluster through this
  * very node. When it returns no thread of the service is left; requests are still refused. While guests are
  * moving their locks it postpones the limit of host_stop_within, by at most 20 s. */

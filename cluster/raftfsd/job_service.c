@@ -13,6 +13,7 @@
 #include "cluster/base/msg.h"
 #include "cluster/base/program.h"
 #include "cluster/base/clock.h"
+#include "cluster/base/proto/counters.h"
 #include "cluster/http/exposition.h"
 #include "cluster/node/member/settings.h"
 #include "cluster/raftfsd/local_reader.h"
@@ -167,19 +168,20 @@ static uint64_t age_s(const struct mr_result *r)
     return (now - MIN(now, r->verified_ns)) / 1000000000;
 }
 
-/* The counter by which health learns that this node does not confine what it should; or NULL. */
-static const char *confinement_counter(const struct job_service *s)
+/* Health learns by these counters that this node does not confine what it should. */
+static void add_confinement(const struct job_service *s, struct counter_list *list)
 {
     const char *cause;
     const enum mr_confinement state = mr_service_confinement(s->mr, &cause);
     struct job_policy policy;
     if (state == MR_CONFINES || !node_job_policy(s->node, &policy) || policy.access == JOBS_OFF ||
         node_setting(s->node, SETTING_JOB_ACCESS) == REACH_ALL)
-        return NULL;
-    return state == MR_IN_CONTAINER ? "commands_unconfined" : "commands_refused";
+        return;
+    counter_add(list,
+                state == MR_IN_CONTAINER ? COUNTER_commands_unconfined : COUNTER_commands_refused, 1);
 }
 
-uint32_t job_service_counters(const struct job_service *s, struct counter *ret, uint32_t max)
+void job_service_counters(const struct job_service *s, struct counter_list *list)
 {
     g_autoptr(GArray) results = mr_service_results(s->mr);
     uint64_t failed = 0, oldest[2] = {0}; /* by `failed` */
@@ -188,17 +190,12 @@ uint32_t job_service_counters(const struct job_service *s, struct counter *ret, 
         failed += r->failed;
         oldest[r->failed] = MAX(oldest[r->failed], age_s(r));
     }
-    const struct counter all[] = {
-        {bytes_str("results"), results->len},
-        {bytes_str("results_failed"), failed},
-        {bytes_str("results_age_s"), oldest[failed > 0]},
-    };
-    uint32_t n = results->len ? MIN(max, ARRAY_LEN(all)) : 0;
-    memcpy(ret, all, n * sizeof *all);
-    const char *confinement = confinement_counter(s);
-    if (confinement && n < max)
-        ret[n++] = (struct counter){bytes_str(confinement), 1};
-    return n;
+    if (results->len > 0) {
+        counter_add(list, COUNTER_results, results->len);
+        counter_add(list, COUNTER_results_failed, failed);
+        counter_add(list, COUNTER_results_age_s, oldest[failed > 0]);
+    }
+    add_confinement(s, list);
 }
 
 static void expose_results(const struct job_service *s, struct exposition *e)

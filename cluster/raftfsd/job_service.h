@@ -27,7 +27,7 @@ void job_service_lead(struct job_service *s, uint32_t gid, bool leading);
 bool job_service_serve(struct job_service *s, struct net_conn *c, unsigned type, uint64_t id,
                        struct bytes body);
 /* node_env.more_counters: the results of incremental jobs, for cluster/survey/health/health_jobs.h. */
-uint32_t job_service_counters(const struct job_service *s, struct counter *ret, uint32_t max);
+void job_service_counters(const struct job_service *s, struct counter_list *list);
 bool job_service_leads(struct job_service *s); /* this node leads group 0; any thread */
 /* Jobs and tasks for Prometheus (cluster/http/exposition.h). Any thread. */
 void job_service_expose(const struct job_service *s, struct exposition *e);

@@ -13,6 +13,7 @@
 #include "cluster/base/clock.h"
 #include "cluster/base/fd.h"
 #include "cluster/base/lack.h"
+#include "cluster/base/proto/counters.h"
 #include "cluster/base/text/command_line.h"
 #include "cluster/base/identity.h"
 #include "cluster/base/msg.h"
@@ -111,15 +112,14 @@ static void certificate_ends(void *ctx, uint64_t *ret_own, uint64_t *ret_authori
         tls_ctx_ends(d->tls, ret_own, ret_authority);
 }
 
-static uint32_t more_counters(void *ctx, struct counter *ret, uint32_t max)
+static void more_counters(void *ctx, struct counter_list *list)
 {
     const struct daemon *d = ctx;
-    if (max == 0)
-        return 0;
-    ret[0] = (struct counter){bytes_str("job_min_uid"), d->conf.job_min_uid};
-    uint32_t n = 1 + mount_watch_counters(d->mounts, ret + 1, max - 1);
-    n += guest_service_counters(d->guests, ret + n, max - n);
-    return n + (d->jobs ? job_service_counters(d->jobs, ret + n, max - n) : 0);
+    counter_add(list, COUNTER_job_min_uid, d->conf.job_min_uid);
+    mount_watch_counters(d->mounts, list);
+    guest_service_counters(d->guests, list);
+    if (d->jobs)
+        job_service_counters(d->jobs, list);
 }
 
 /* Nothing is put in order: the next start copes with a crash. */

@@ -2,11 +2,9 @@
 #include "cluster/raftfsd/metrics.h"
 
 #include <stdio.h>
-#include <string.h>
 #include "cluster/base/buf.h"
 #include "cluster/base/clock.h"
-#include "cluster/base/proto/slow_part.h"
-#include "cluster/base/proto/write_stage.h"
+#include "cluster/base/proto/counters.h"
 #include "cluster/raftfsd/metrics_detours.h"
 #include "cluster/raftfsd/metrics_readiness.h"
 #include "cluster/survey/status_groups.h"
@@ -56,209 +54,70 @@ void metrics_destroy(struct metrics *m)
 
 /* --- counters --------------------------------------------------------------------------------- */
 
-/* A node tells its counters by name (cluster/node/status.c). */
 static const struct {
-    const char *counter, *name;
+    enum counter_id counter;
+    const char *name;
     enum exposed type;
     const char *help;
 } counters[] = {
-    {"client_requests", "raftfs_client_requests_total", COUNTER, "Requests from clients."},
-    {"client_bytes_received", "raftfs_client_received_bytes_total", COUNTER,
-     "Bytes received from clients."},
-    {"client_bytes_sent", "raftfs_client_sent_bytes_total", COUNTER, "Bytes sent to clients."},
-    {"forwarded_connections", "raftfs_forwarded_connections", GAUGE,
-     "Connections of others that go through this node."},
-    {"forwarded_bytes", "raftfs_forwarded_bytes_total", COUNTER,
-     "Bytes that this node has copied for such connections."},
-    {"refused", "raftfs_requests_refused_total", COUNTER, "Requests that were invalid or denied."},
-    {"reads", "raftfs_reads_total", COUNTER, "Reads that this node accepted."},
-    {"lease_reads", "raftfs_lease_reads_total", COUNTER, "Reads answered under a lease."},
-    {"leased_reads", "raftfs_mount_lease_reads_total", COUNTER,
-     "Reads answered under the lease of the mount that asked."},
-    {"turns", "raftfs_turns_total", COUNTER, "Turns that mounts were given at a lock or file."},
-    {"turns_expired", "raftfs_turns_expired_total", COUNTER,
-     "Turns that a mount did not use in time."},
-    {"follower_reads", "raftfs_follower_reads_total", COUNTER, "Reads answered as a follower."},
-    {"cold_reads", "raftfs_store_cold_reads_total", COUNTER,
-     "Reads of keys and ranges that missed the cache and went to reader threads."},
-    {"cold_reads_pending", "raftfs_store_cold_reads", GAUGE,
-     "Reads in progress in reader threads."},
-    {"bulk_reads", "raftfs_store_bulk_reads_total", COUNTER,
-     "Large reads whose cached data was copied and verified by a reader thread."},
-    {"proposals", "raftfs_proposals_total", COUNTER, "Writes that this node proposed as leader."},
-    {"entries_applied", "raftfs_entries_applied_total", COUNTER, "Log entries applied."},
-    {"apply_backlogs", "raftfs_apply_backlogs_total", COUNTER,
-     "Times that a replica fell far behind its log while waiting for reads."},
-    {"request_bytes", "raftfs_request_queue_bytes", GAUGE,
-     "Size of the requests that wait for a reply."},
-    {"write_queue_bytes", "raftfs_write_queue_bytes", GAUGE,
-     "Size of the large writes that wait for links or disks."},
-    {"connections", "raftfs_connections", GAUGE, "Open connections, of nodes and clients."},
-    {"waits", "raftfs_key_waits", GAUGE, "Requests that wait for a key to change."},
-    {"waiting_for_locks", "raftfs_lock_queue_requests", GAUGE, "Requests that wait for locks."},
-    {"waits_for_locks", "raftfs_lock_waits_total", COUNTER, "Requests that had to wait for locks."},
-    {"waits_for_locks_refused", "raftfs_lock_waits_refused_total", COUNTER,
-     "Requests refused because a lock was not released in time."},
-    {"mounts_told", "raftfs_mounts", GAUGE, "Mounts to which this node sends invalidations."},
-    {"slow_mounts", "raftfs_slow_mounts", GAUGE, "Mounts that repeatedly delay writes."},
-    {"recalls", "raftfs_recalls_total", COUNTER, "Writes that required an invalidation."},
-    {"waits_for_mounts", "raftfs_recall_waits_total", COUNTER,
-     "Writes that waited for an invalidation."},
-    {"waits_for_silent_mounts", "raftfs_recall_timeouts_total", COUNTER,
-     "Writes that waited for a mount that did not reply in time."},
-    {"delegations", "raftfs_delegations", GAUGE, "Write delegations in the groups that it leads."},
-    {"delegations_dirty", "raftfs_delegations_dirty", GAUGE,
-     "Delegations whose mount may have changes that it has not sent."},
-    {"delegations_recalled", "raftfs_delegations_recalled", GAUGE,
-     "Delegations that were recalled and are not back yet."},
-    {"delegation_recalls", "raftfs_delegation_recalls_total", COUNTER, "Recalls of delegations."},
-    {"delegation_revocations", "raftfs_delegation_revocations_total", COUNTER,
-     "Attempts to revoke a delegation that its mount did not return."},
-    {"delegation_evictions", "raftfs_delegation_evictions_total", COUNTER,
-     "Sessions ended because they did not return a delegation in 30 seconds."},
-    {"log_bytes", "raftfs_log_bytes", GAUGE, "Size of the log of all groups."},
-    {"log_archive_bytes", "raftfs_log_archive_bytes", GAUGE, "Old log retained for other nodes."},
-    {"log_bytes_read", "raftfs_log_read_bytes_total", COUNTER,
-     "Log read for nodes that are catching up."},
-    {"log_reads_failed", "raftfs_log_read_failures_total", COUNTER,
-     "Failed reads of the log for nodes that are catching up."},
-    {"append_bytes_sent", "raftfs_log_sent_bytes_total", COUNTER, "Log sent to other nodes."},
-    {"relayed_bytes", "raftfs_log_relayed_bytes_total", COUNTER,
-     "Log that this node passed on for a leader whose link was full."},
-    {"flushes", "raftfs_store_flushes_total", COUNTER, "Flushes of stores to disk."},
-    {"garbage_bytes", "raftfs_store_garbage_bytes", GAUGE,
-     "Space held by deleted and overwritten values."},
-    {"garbage_copied", "raftfs_store_gc_copied_bytes_total", COUNTER,
-     "Live values that garbage collection copied."},
-    {"garbage_freed", "raftfs_store_gc_freed_bytes_total", COUNTER,
-     "Space freed by garbage collection."},
-    {"store_waits", "raftfs_store_backpressure_total", COUNTER,
-     "Writes delayed because a store was behind."},
-    {"raft_dropped", "raftfs_raft_dropped_total", COUNTER,
-     "Messages to other nodes dropped because a queue was full."},
-    {"raft_received", "raftfs_raft_received_total", COUNTER, "Messages received from other nodes."},
-    {"snapshots_sent", "raftfs_snapshots_sent_total", COUNTER, "Snapshots sent to other nodes."},
-    {"snapshots_installed", "raftfs_snapshots_installed_total", COUNTER,
-     "Snapshots received and installed."},
-    {"snapshot_bytes_sent", "raftfs_snapshot_sent_bytes_total", COUNTER, "Snapshot bytes sent."},
-    {"snapshot_bytes_received", "raftfs_snapshot_received_bytes_total", COUNTER,
-     "Snapshot bytes received."},
-    {"snapshot_bytes_reused", "raftfs_snapshot_reused_bytes_total", COUNTER,
-     "Snapshot bytes that this node already had."},
-    {"snapshot_room_needed", "raftfs_snapshot_room_needed_bytes", GAUGE,
-     "Free space that snapshots wait for, which do not fit this node's disk."},
-    {"repairs", "raftfs_repairs_total", COUNTER, "Damaged replicas that were repaired."},
-    {"pages_damaged", "raftfs_pages_damaged_total", COUNTER,
-     "Pages of file data that this node found damaged."},
-    {"pages_repaired", "raftfs_pages_repaired_total", COUNTER,
-     "Damaged pages that this node repaired."},
-    {"values_damaged", "raftfs_damaged_blocks", GAUGE,
-     "Blocks of file data with a damaged page that this node is repairing."},
-    {"values_lost", "raftfs_lost_blocks", GAUGE,
-     "Blocks of file data on this node with a damaged page that has no good copy."},
-    {"scrub_bytes", "raftfs_scrub_read_bytes_total", COUNTER, "Bytes read by scrubs on this node."},
-    {"scrub_running", "raftfs_scrub_running", GAUGE, "1 if a scrub is running."},
-    {"scrub_ended", "raftfs_scrub_last_timestamp_seconds", GAUGE,
-     "When the last scrub ended; 0 if none has."},
-    {"scrub_good_ended", "raftfs_scrub_last_success_timestamp_seconds", GAUGE,
-     "When the last scrub ended that verified or repaired every replica; 0 if none has."},
-    {"scrub_damaged", "raftfs_scrub_damaged_replicas", GAUGE,
-     "Replicas that a scrub found damaged and has not repaired."},
-    {"scrub_repaired", "raftfs_scrub_repaired_replicas", GAUGE,
-     "Replicas that the last or the running scrub repaired."},
-    {"scrub_unverified", "raftfs_scrub_unverified_replicas", GAUGE,
-     "Replicas that were down during the last scrub."},
-    {"scrub_overdue", "raftfs_scrub_overdue", GAUGE,
-     "1 if no scrub has succeeded within this node's scrub-max-age."},
-    {"backup_ended", "raftfs_backup_last_timestamp_seconds", GAUGE,
-     "When the last backup ended; 0 if none has."},
-    {"backup_good_ended", "raftfs_backup_last_success_timestamp_seconds", GAUGE,
-     "When the last successful backup ended; 0 if none has."},
-    {"backup_failed", "raftfs_backup_last_failed", GAUGE,
-     "1 if the last backup failed or was interrupted."},
-    {"backup_overdue", "raftfs_backup_overdue", GAUGE,
-     "1 if no backup has succeeded within this node's backup-max-age."},
-    {"user_snapshots", "raftfs_volume_snapshots", GAUGE, "Snapshots of the volume, of all kinds."},
-    {"history_bytes", "raftfs_snapshot_held_bytes", GAUGE,
-     "Removed or overwritten data that snapshots hold in this node's replicas."},
-    {"history_sweeps_due", "raftfs_snapshot_sweeps_due", GAUGE,
-     "Shards on this node that may still hold data of removed snapshots."},
-    {"schedule_taken", "raftfs_snapshot_schedule_last_timestamp_seconds", GAUGE,
-     "When the newest scheduled snapshot was taken; 0 if there is none."},
-    {"schedule_failing", "raftfs_snapshot_schedule_failing", GAUGE,
-     "1 if a scheduled snapshot is due and cannot be taken."},
-    {"disk_total", "raftfs_disk_size_bytes", GAUGE, "Size of the disk that holds the data."},
-    {"disk_room", "raftfs_disk_room_bytes", GAUGE, "Disk space still available to clients."},
-    {"heal_after_s", "raftfs_heal_after_seconds", GAUGE, "This node's heal-after; 0 means never."},
-    {"heal_nodes_due", "raftfs_heal_due_nodes", GAUGE,
-     "Nodes that have been down for heal-after and are not healed yet."},
-    {"heal_groups_rebuilding", "raftfs_heal_rebuilding_groups", GAUGE,
-     "Groups with a replica that healing is rebuilding."},
-    {"heal_groups_blocked", "raftfs_heal_blocked_groups", GAUGE,
-     "Groups that cannot be healed now; raftfsctl health says why."},
-    {"heal_paused", "raftfs_heal_paused", GAUGE,
-     "1 if healing is paused because several nodes or a whole zone are down."},
-    {"level", "raftfs_feature_level", GAUGE, "Feature level in use."},
-    {"certificate_ends", "raftfs_certificate_end_timestamp_seconds", GAUGE,
-     "When the node's certificate expires; 0 if it has none."},
-    {"authority_ends", "raftfs_authority_end_timestamp_seconds", GAUGE,
-     "When the CA certificate in this node's ca.crt expires; 0 if it has none."},
+#define METRIC(counter, name, type, help) {COUNTER_##counter, name, type, help},
+#define NO_METRIC(counter, help)
+    STATUS_COUNTERS(METRIC, NO_METRIC)
+#undef METRIC
+#undef NO_METRIC
 };
-
-#define SENT "sent_"
 
 static void write_counters(const struct msg_node_status_reply *s, struct exposition *e)
 {
     for (size_t i = 0; i < ARRAY_LEN(counters); i++) {
         expose(e, counters[i].name, counters[i].type, counters[i].help);
-        expose_value(e, (double)status_counter(s, counters[i].counter, 0), NULL);
+        expose_value(e, (double)counter_value(s, counters[i].counter, 0), NULL);
     }
     expose(e, "raftfs_clock_offset_seconds", GAUGE,
            "How far the clock is ahead of the majority's; 0 within the tolerance.");
     expose_value(e,
-                 ((double)status_counter(s, "clock_ahead_ms", 0) -
-                  (double)status_counter(s, "clock_behind_ms", 0)) /
+                 ((double)counter_value(s, COUNTER_clock_ahead_ms, 0) -
+                  (double)counter_value(s, COUNTER_clock_behind_ms, 0)) /
                      1e3,
                  NULL);
     expose(e, "raftfs_slow_part", GAUGE,
            "1 if this part is much worse than those of most other nodes.");
     for (enum slow_part part = 0; part < SLOW_PARTS; part++)
-        expose_value(e, status_counter(s, slow_part_name(part), 0) > 0, "part",
-                     slow_part_name(part), NULL);
+        expose_value(e, counter_verdict(s, 0, part).own > 0, "part", slow_part_name(part), NULL);
     expose(e, "raftfs_delegation_wait_seconds", GAUGE,
            "Age of the oldest recall that a request or a shard move waits for; 0 if none.");
-    expose_value(e, (double)status_counter(s, "delegation_wait_ms", 0) / 1e3, NULL);
+    expose_value(e, (double)counter_value(s, COUNTER_delegation_wait_ms, 0) / 1e3, NULL);
     expose(e, "raftfs_raft_sent_total", COUNTER, "Messages sent to other nodes.");
     for (uint32_t i = 0; i < s->n_counters; i++) {
-        const struct counter *c = &s->counters[i];
-        if (!bytes_has_prefix(c->name, bytes_str(SENT)))
-            continue;
-        g_autofree char *type =
-            g_strndup((const char *)c->name.p + strlen(SENT), c->name.n - strlen(SENT));
-        expose_value(e, (double)c->value, "type", type, NULL);
+        g_autofree char *type = counter_sent_type(&s->counters[i]);
+        if (type)
+            expose_value(e, (double)s->counters[i].value, "type", type, NULL);
     }
 }
 
-static void expose_stages(const struct msg_node_status_reply *s, struct exposition *e,
-                          const char *counter, double divisor)
+static void expose_stages(struct exposition *e, const double values[static WRITE_STAGES])
 {
-    for (enum write_stage stage = 0; stage < WRITE_STAGES; stage++) {
-        g_autofree char *name = g_strdup_printf("stage_%s_%s", write_stage_name(stage), counter);
-        expose_value(e, (double)status_counter(s, name, 0) / divisor, "stage",
-                     write_stage_name(stage), NULL);
-    }
+    for (enum write_stage stage = 0; stage < WRITE_STAGES; stage++)
+        expose_value(e, values[stage], "stage", write_stage_name(stage), NULL);
 }
 
 static void write_stage_waits(const struct msg_node_status_reply *s, struct exposition *e)
 {
+    double waiting[WRITE_STAGES], waits[WRITE_STAGES], waited_s[WRITE_STAGES];
+    for (enum write_stage stage = 0; stage < WRITE_STAGES; stage++) {
+        const struct stage_counters c = counter_stage(s, stage);
+        waiting[stage] = (double)c.waiting;
+        waits[stage] = (double)c.waits;
+        waited_s[stage] = (double)c.waited_ms / 1e3;
+    }
     expose(e, "raftfs_write_stage_requests", GAUGE, "Writes that wait at this stage now.");
-    expose_stages(s, e, "waiting", 1);
+    expose_stages(e, waiting);
     expose(e, "raftfs_write_stage_waits_total", COUNTER,
            "Times that a write began to wait at this stage.");
-    expose_stages(s, e, "waits", 1);
+    expose_stages(e, waits);
     expose(e, "raftfs_write_stage_wait_seconds_total", COUNTER,
            "Total time of the waits at this stage that have ended.");
-    expose_stages(s, e, "waited_ms", 1e3);
+    expose_stages(e, waited_s);
 }
 
 /* --- groups ----------------------------------------------------------------------------------- */

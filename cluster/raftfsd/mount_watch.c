@@ -9,6 +9,7 @@
 #include "cluster/base/log.h"
 #include "cluster/base/net/refusal_mark.h"
 #include "cluster/base/periodic.h"
+#include "cluster/base/proto/counters.h"
 #include "cluster/base/text/shorten.h"
 #include "cluster/setup/mount_table.h"
 
@@ -119,14 +120,12 @@ void mount_watch_destroy(struct mount_watch *w)
     g_free(w);
 }
 
-uint32_t mount_watch_counters(const struct mount_watch *w, struct counter *ret, uint32_t max)
+void mount_watch_counters(const struct mount_watch *w, struct counter_list *list)
 {
-    uint32_t n = 0;
-    if (w && w->unsafe > 0 && n < max)
-        ret[n++] = (struct counter){bytes_str("mounts_unsafe"), w->unsafe};
-    if (w && w->missing > 0 && n < max)
-        ret[n++] = (struct counter){bytes_str("mounts_missing"), w->missing};
-    if (w && w->refused > 0 && n < max)
-        ret[n++] = (struct counter){bytes_str("mounts_refused"), w->refused};
-    return n;
+    if (w && w->unsafe > 0)
+        counter_add(list, COUNTER_mounts_unsafe, w->unsafe);
+    if (w && w->missing > 0)
+        counter_add(list, COUNTER_mounts_missing, w->missing);
+    if (w && w->refused > 0)
+        counter_add(list, COUNTER_mounts_refused, w->refused);
 }

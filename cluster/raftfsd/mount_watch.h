@@ -5,10 +5,11 @@
 
 #include "cluster/base/msg.h"
 
+struct counter_list;
 struct mount_watch;
 
 /* NULL without /proc or a thread. The others accept that. */
 struct mount_watch *mount_watch_create(uint64_t cluster);
 void mount_watch_destroy(struct mount_watch *w);
 /* For node_env.more_counters; leaves out those that are zero. Any thread. */
-uint32_t mount_watch_counters(const struct mount_watch *w, struct counter *ret, uint32_t max);
+void mount_watch_counters(const struct mount_watch *w, struct counter_list *list);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/survey/detours.h"
 
+#include "cluster/base/proto/counters.h"
 #include "cluster/client/query.h"
 #include "cluster/survey/health/finding.h"
 #include "cluster/survey/health/redundancy.h"
@@ -12,7 +13,7 @@ void detours_ask(struct client *c, const struct status_node *nodes, unsigned n, 
 {
     *ret = (struct detours){0};
     for (unsigned i = 0; i < n; i++)
-        if (nodes[i].reply && status_counter(nodes[i].reply, "detours", 0) > 0 &&
+        if (counter_value(nodes[i].reply, COUNTER_detours, 0) > 0 &&
             CLIENT_QUERY(c, nodes[i].node, timeout_ms, detour_list, &(struct msg_detour_list){0},
                          detour_list_reply, &ret->arena, &ret->of[ret->n].list, NULL) == 0)
             ret->of[ret->n++].target = nodes[i].node;

@@ -2,6 +2,7 @@
 #include "cluster/survey/older_mounts.h"
 
 #include <inttypes.h>
+#include "cluster/base/proto/counters.h"
 #include "cluster/base/text/key_text.h"
 #include "cluster/client/query.h"
 #include "cluster/survey/health/finding.h"
@@ -10,7 +11,8 @@
 
 static bool can_name_some(const struct msg_node_status_reply *r)
 {
-    return r && (status_counter(r, "older_mounts", 0) || status_counter(r, "older_clients", 0));
+    return r && (counter_value(r, COUNTER_older_mounts, 0) ||
+                 counter_value(r, COUNTER_older_clients, 0));
 }
 
 void older_mounts_ask(struct client *c, const struct status_node *nodes, unsigned n,

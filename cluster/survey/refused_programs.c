@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include "cluster/base/level.h"
 #include "cluster/base/net.h"
+#include "cluster/base/proto/counters.h"
 #include "cluster/base/text/key_text.h"
 #include "cluster/client/query.h"
 #include "cluster/survey/health/finding.h"
@@ -32,7 +33,7 @@ void refused_programs_ask(struct client *c, const struct status_node *nodes, uns
     *ret = (struct refused_programs){0};
     for (unsigned i = 0; i < n; i++) {
         struct msg_refused_list_reply reply = {0};
-        if (!nodes[i].reply || status_counter(nodes[i].reply, "refused_programs", 0) == 0 ||
+        if (!nodes[i].reply || counter_value(nodes[i].reply, COUNTER_refused_programs, 0) == 0 ||
             CLIENT_QUERY(c, nodes[i].node, timeout_ms, refused_list, &(struct msg_refused_list){0},
                          refused_list_reply, &ret->arena, &reply, NULL) < 0)
             continue;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/survey/setting_list.h"
 
+#include "cluster/base/proto/counters.h"
 #include "cluster/survey/records.h"
 #include "cluster/survey/status_groups.h"
 
@@ -27,8 +28,7 @@ int setting_list_ask(struct client *c, uint64_t deadline_ns, struct arena *a,
 
 uint64_t setting_in_file(const struct msg_node_status_reply *node, enum setting key)
 {
-    char name[SETTING_TEXT_MAX];
-    return status_counter(node, setting_file_counter(key, name), setting_default(key));
+    return counter_setting(node, key);
 }
 
 int setting_put(struct client *c, enum setting key, struct bytes value, uint64_t deadline_ns,

@@ -2,6 +2,7 @@
 #include "cluster/survey/snapshot_list.h"
 
 #include <string.h>
+#include "cluster/base/proto/counters.h"
 #include "cluster/base/text/key_text.h"
 #include "cluster/survey/health/age.h"
 #include "cluster/survey/health/finding.h"
@@ -18,7 +19,7 @@ uint64_t snapshots_held_bytes(const struct status_groups *groups)
     }
     for (unsigned i = 0; i < groups->n_nodes; i++)
         if (groups->nodes[i].reply)
-            sum += status_counter(groups->nodes[i].reply, "history_led_bytes", 0);
+            sum += counter_value(groups->nodes[i].reply, COUNTER_history_led_bytes, 0);
     return groups->all->len > 0 ? sum : HELD_UNKNOWN;
 }
 

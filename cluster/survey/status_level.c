@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/survey/status_level.h"
 
+#include "cluster/base/proto/counters.h"
+
 void status_level_make(struct status_level *l, const struct status_node *nodes, unsigned n)
 {
     *l = (struct status_level){0};
@@ -8,16 +10,16 @@ void status_level_make(struct status_level *l, const struct status_node *nodes, 
         const struct msg_node_status_reply *r = nodes[i].reply;
         if (!r)
             continue;
-        l->level = MAX(l->level, (unsigned)status_counter(r, "level", 0));
-        l->next = MAX(l->next, (unsigned)status_counter(r, "level_newest", 0));
-        l->sessions += (unsigned)status_counter(r, "older_sessions", 0);
-        l->mounts += (unsigned)status_counter(r, "older_mounts", 0);
-        l->clients += (unsigned)status_counter(r, "older_clients", 0);
+        l->level = MAX(l->level, (unsigned)counter_value(r, COUNTER_level, 0));
+        l->next = MAX(l->next, (unsigned)counter_value(r, COUNTER_level_newest, 0));
+        l->sessions += (unsigned)counter_value(r, COUNTER_older_sessions, 0);
+        l->mounts += (unsigned)counter_value(r, COUNTER_older_mounts, 0);
+        l->clients += (unsigned)counter_value(r, COUNTER_older_clients, 0);
     }
     for (unsigned i = 0; i < n && l->level < l->next; i++) {
         if (!nodes[i].reply)
             l->away[l->n_away++] = nodes[i].node;
-        else if (status_counter(nodes[i].reply, "level_newest", 0) < l->next)
+        else if (counter_value(nodes[i].reply, COUNTER_level_newest, 0) < l->next)
             l->older[l->n_older++] = nodes[i].node;
     }
 }

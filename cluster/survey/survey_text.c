@@ -2,6 +2,7 @@
 /* The output of `raftfsctl status`, for people. */
 #include <inttypes.h>
 #include <string.h>
+#include "cluster/base/proto/counters.h"
 #include "cluster/base/search.h"
 #include "cluster/base/proto/write_stage.h"
 #include "cluster/survey/snapshot_list.h"
@@ -134,28 +135,24 @@ static void up_text(const struct survey *s, const struct surveyed *a, GString *o
 /* Only of nodes that are busy with large writes. */
 static void saturation_text(const struct status_node *n, GString *out)
 {
-    const uint64_t ms = n->reply ? status_counter(n->reply, "write_wait_ms", 0) : 0;
+    const uint64_t ms = counter_value(n->reply, COUNTER_write_wait_ms, 0);
     if (ms >= WRITE_WAIT_BUSY_MS)
         g_string_append_printf(out,
                                "n%u: large writes wait %" PRIu64 " ms; its links are full %" PRIu64
                                "%% of the time, its log is busy %" PRIu64 "%%\n",
-                               n->node, ms, status_counter(n->reply, "link_busy_percent", 0),
-                               status_counter(n->reply, "log_busy_percent", 0));
+                               n->node, ms, counter_value(n->reply, COUNTER_link_busy_percent, 0),
+                               counter_value(n->reply, COUNTER_log_busy_percent, 0));
 }
 
 static void write_stages_text(const struct status_node *n, GString *out)
 {
-    for (enum write_stage stage = 0; n->reply && stage < WRITE_STAGES; stage++) {
-        const char *name = write_stage_name(stage);
-        g_autofree char *waiting = g_strdup_printf("stage_%s_waiting", name);
-        g_autofree char *longest = g_strdup_printf("stage_%s_longest_ms", name);
-        const uint64_t count = status_counter(n->reply, waiting, 0);
-        const uint64_t ms = status_counter(n->reply, longest, 0);
-        if (ms >= WRITE_WAIT_BUSY_MS)
+    for (enum write_stage stage = 0; stage < WRITE_STAGES; stage++) {
+        const struct stage_counters c = counter_stage(n->reply, stage);
+        if (c.longest_ms >= WRITE_WAIT_BUSY_MS)
             g_string_append_printf(
                 out, "n%u: %" PRIu64 " %s for %s (stage %s, longest %" PRIu64 " ms)\n", n->node,
-                count, count == 1 ? "write waits" : "writes wait", write_stage_reason(stage), name,
-                ms);
+                c.waiting, c.waiting == 1 ? "write waits" : "writes wait",
+                write_stage_reason(stage), write_stage_name(stage), c.longest_ms);
     }
 }
 

@@ -2,16 +2,18 @@
 #include "cluster/web/load_samples.h"
 
 #include <string.h>
+#include "cluster/base/proto/counters.h"
 
 #define SAVED_FORMAT 1
 
 /* The counters of a node that are shown, and how: as so much a second. */
 static const struct {
-    const char *counter, *json;
+    enum counter_id counter;
+    const char *json;
 } lines[] = {
-    {"client_requests", "requests_per_s"},
-    {"client_bytes_received", "received_bytes_per_s"},
-    {"client_bytes_sent", "sent_bytes_per_s"},
+    {COUNTER_client_requests, "requests_per_s"},
+    {COUNTER_client_bytes_received, "received_bytes_per_s"},
+    {COUNTER_client_bytes_sent, "sent_bytes_per_s"},
 };
 #define LINES ARRAY_LEN(lines)
 
@@ -88,7 +90,7 @@ bool load_samples_add(struct load_samples *h, uint64_t now_ms, const struct stat
         struct said *now = &said[n_said++];
         *now = (struct said){.node = nodes[i].node, .uptime_ms = nodes[i].reply->uptime_ms};
         for (size_t l = 0; l < LINES; l++)
-            now->counters[l] = status_counter(nodes[i].reply, lines[l].counter, 0);
+            now->counters[l] = counter_value(nodes[i].reply, lines[l].counter, 0);
         if (!before || has_restarted(before, now, ms))
             continue;
         step.known = true;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "fs/core/disks.h"
 
+#include "cluster/base/proto/counters.h"
 #include "cluster/base/search.h"
 #include "cluster/base/thread.h"
 
@@ -102,8 +103,8 @@ static bool names_unknown_node(struct client *c, const struct msg_node_status_re
 
 static int read_status(const struct msg_node_status_reply *s, struct disk_report *ret)
 {
-    uint64_t room = counters_get(s->counters, s->n_counters, "disk_room", 0);
-    if (s->disk_free == 0 && counters_get(s->counters, s->n_counters, "disk_total", 0) == 0)
+    uint64_t room = counter_value(s, COUNTER_disk_room, 0);
+    if (s->disk_free == 0 && counter_value(s, COUNTER_disk_total, 0) == 0)
         return -ERR_NOT_FOUND; /* its disk does not tell */
     room = MIN(room, s->disk_free);
     *ret = (struct disk_report){.at_ns = clock_mono_ns(),

@@ -2,9 +2,6 @@
 /*
  * slow_part.h - the parts of a node that can be much slower than those of the others, for logs, NODE_STATUS and
  * health. cluster/node/slow/ decides that one is. Pure.
- *
- * NODE_STATUS has three counters for each verdict: NAME, NAME_others and NAME_age_s. Those that a node repeats
- * for node 3 begin with "n3_".
  */
 #pragma once
 

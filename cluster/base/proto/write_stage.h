@@ -3,14 +3,7 @@
  * write_stage.h - the stages at which a write can wait before its group's leader logs it, in the order in which it
  * passes them. cluster/node/write/README.md explains them. Pure.
  *
- * For each stage at which a write has waited since the node started, NODE_STATUS has four counters:
- *
- *   stage_NAME_waiting     the writes that wait there now
- *   stage_NAME_longest_ms  for how long the oldest of them has waited
- *   stage_NAME_waits       the waits that have begun
- *   stage_NAME_waited_ms   the total time of the waits that have ended
- *
- * Times are counted in whole ticks, so short waits show only in the sum of many.
+ * A node's status has counters for each stage (counters.h).
  */
 #pragma once
 

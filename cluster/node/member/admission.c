@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/member/admission.h"
+#include "cluster/base/proto/counters.h"
 #include "cluster/node/member/quarantine.h"
 #include "cluster/node/replica/group.h"
 
@@ -43,19 +44,13 @@ void admission_told(struct node *n, struct peer *p, const struct msg_status *m)
         quarantine_enter(n, QUARANTINE_REFUSED);
 }
 
-static struct counter flag(struct node *n, const char *name, const struct peer *p)
-{
-    return (struct counter){bytes_str(arena_printf(&n->scratch, "%s_n%u", name, p->id)), 1};
-}
-
-uint32_t admission_counters(struct node *n, struct counter *ret, uint32_t count, uint32_t max)
+void admission_counters(struct node *n, struct counter_list *list)
 {
     for (unsigned i = 0; i < n->n_peers; i++) {
         const struct peer *p = n->peers[i];
-        if (p->admission.refused && count < max)
-            ret[count++] = flag(n, "refuses", p);
-        if (p->admission.refuses_us && count < max)
-            ret[count++] = flag(n, "refused_by", p);
+        if (p->admission.refused)
+            counter_add_flag(list, PEER_REFUSES, p->id);
+        if (p->admission.refuses_us)
+            counter_add_flag(list, PEER_REFUSED_BY, p->id);
     }
-    return count;
 }

@@ -21,6 +21,5 @@ bool admission_is_pending(struct node *n);
 /* The peer has sent a status that answers no request. If that refuses this node's directory, it may
  * end the node. */
 void admission_told(struct node *n, struct peer *p, const struct msg_status *m);
-/* Appends the status counters "refuses_nID" and "refused_by_nID" to the `count` in `ret`, up to
- * `max`, and returns the new count. Their names are in n->scratch. */
-uint32_t admission_counters(struct node *n, struct counter *ret, uint32_t count, uint32_t max);
+/* Adds the flags PEER_REFUSES and PEER_REFUSED_BY to a status. */
+void admission_counters(struct node *n, struct counter_list *list);

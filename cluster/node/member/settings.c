@@ -2,6 +2,7 @@
 #include "cluster/node/member/settings.h"
 
 #include <pthread.h>
+#include "cluster/base/proto/counters.h"
 #include "cluster/node/part.h"
 
 struct override {
@@ -94,15 +95,10 @@ bool node_job_policy(const struct node *n, struct job_policy *ret)
     return true;
 }
 
-uint32_t settings_counters(struct node *n, struct counter *ret, uint32_t count, uint32_t max)
+void settings_counters(struct node *n, struct counter_list *list)
 {
-    for (enum setting key = 0; key < SETTINGS && count < max; key++) {
-        const uint64_t value = configured(&n->config, key);
-        char *name = arena_alloc(&n->scratch, SETTING_TEXT_MAX);
-        if (value != setting_default(key))
-            ret[count++] = (struct counter){bytes_str(setting_file_counter(key, name)), value};
-    }
-    return count;
+    for (enum setting key = 0; key < SETTINGS; key++)
+        counter_add_setting(list, key, configured(&n->config, key));
 }
 
 /* --- following the records -------------------------------------------------------------------- */

@@ -24,6 +24,5 @@ uint64_t node_setting(const struct node *n, enum setting key);
  * Before that it may lack settings, so nothing should be deleted because of their values. */
 bool settings_are_known(const struct node *n);
 
-/* Appends a status counter for each key to which the node's file gives another value than the
- * default. See setting_file_counter. Returns the new count. */
-uint32_t settings_counters(struct node *n, struct counter *ret, uint32_t count, uint32_t max);
+/* Adds the values that the node's file gives to a status. */
+void settings_counters(struct node *n, struct counter_list *list);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/replica/rewound.h"
 #include "cluster/base/level.h"
+#include "cluster/base/proto/counters.h"
 #include "cluster/base/search.h"
 #include "cluster/base/text/key_text.h"
 #include "cluster/node/link/peer.h"
@@ -297,7 +298,7 @@ void rewound_tick(struct node *n)
 
 /* --- status ----------------------------------------------------------------------------------- */
 
-uint32_t rewound_counters(struct node *n, struct counter *ret, uint32_t count, uint32_t max)
+void rewound_counters(struct node *n, struct counter_list *list)
 {
     struct id_list awaited = {0};
     uint64_t suspects = 0;
@@ -308,16 +309,12 @@ uint32_t rewound_counters(struct node *n, struct counter *ret, uint32_t count, u
         for (unsigned k = 0; g->log_poll && k < g->log_poll->awaited.n; k++)
             id_list_add(&awaited, g->log_poll->awaited.ids[k]);
     }
-    if (suspects + awaited.n > 0 && count < max)
-        ret[count++] = (struct counter){bytes_str("went_back"), MAX(suspects, 1)};
-    if (lives_noticed_late(n) && count < max)
-        ret[count++] = (struct counter){bytes_str("served_old"), 1};
-    for (unsigned i = 0; i < awaited.n && count < max; i++)
-        ret[count++] =
-            (struct counter){bytes_str(arena_printf(&n->scratch, "awaits_n%u", awaited.ids[i])), 1};
-    for (unsigned i = 0; i < n->config.n_vote_without && count < max; i++)
-        ret[count++] = (struct counter){
-            bytes_str(arena_printf(&n->scratch, "votes_without_n%u", n->config.vote_without[i])),
-            1};
-    return count;
+    if (suspects + awaited.n > 0)
+        counter_add(list, COUNTER_went_back, MAX(suspects, 1));
+    if (lives_noticed_late(n))
+        counter_add(list, COUNTER_served_old, 1);
+    for (unsigned i = 0; i < awaited.n; i++)
+        counter_add_flag(list, PEER_AWAITS, awaited.ids[i]);
+    for (unsigned i = 0; i < n->config.n_vote_without; i++)
+        counter_add_flag(list, PEER_VOTES_WITHOUT, n->config.vote_without[i]);
 }

@@ -29,10 +29,8 @@ bool rewound_opens(struct node *n, uint32_t gid);
 /* Removes the marks that are no longer needed. */
 void rewound_tick(struct node *n);
 
-/* Appends the status counters "went_back" (replicas that count for no majority), "served_old"
- * (lives_noticed_late), "awaits_nID" and "votes_without_nID" to the `count` in `ret`, up to `max`, and
- * returns the new count. Their names are in n->scratch. */
-uint32_t rewound_counters(struct node *n, struct counter *ret, uint32_t count, uint32_t max);
+/* Adds went_back, served_old, and the flags PEER_AWAITS and PEER_VOTES_WITHOUT to a status. */
+void rewound_counters(struct node *n, struct counter_list *list);
 
 int serve_log_end_ask(struct conn *c, uint64_t id, struct bytes body);
 int serve_log_end(struct conn *c, uint64_t id, struct bytes body);

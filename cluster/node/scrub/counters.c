@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/scrub/counters.h"
 #include "cluster/base/proto/backup_outcome.h"
+#include "cluster/base/proto/counters.h"
 #include "cluster/node/member/clocks.h"
 #include "cluster/node/member/membership.h"
 #include "cluster/node/member/settings.h"
@@ -27,7 +28,7 @@ static bool backup_was_interrupted(struct node *n)
     return start.began_s > 0 && !kv_has_session(kv, start.session);
 }
 
-uint32_t scrub_counters(struct node *n, struct counter *ret, uint32_t count, uint32_t max)
+void scrub_counters(struct node *n, struct counter_list *list)
 {
     const uint64_t scrub_max_age_s = node_setting(n, SETTING_SCRUB_MAX_AGE);
     const uint64_t backup_max_age_s = node_setting(n, SETTING_BACKUP_MAX_AGE);
@@ -46,27 +47,19 @@ uint32_t scrub_counters(struct node *n, struct counter *ret, uint32_t count, uin
         repaired += issues[i].outcome == SCRUB_REPAIRED;
         unverified += issues[i].absent;
     }
-    const struct {
-        const char *name;
-        uint64_t value;
-    } all[] = {
-        {"scrub_bytes", n->counters.scrub_bytes},
-        {"scrub_running", s.state.running},
-        {"scrub_ended", s.state.last_ended},
-        {"scrub_good_ended", s.state.good_ended},
-        {"scrub_damaged", damaged},
-        {"scrub_repaired", repaired},
-        {"scrub_unverified", unverified},
-        {"scrub_max_age", scrub_max_age_s},
-        {"scrub_overdue", scrub_is_overdue(&s.state, scrub_max_age_s, now_s)},
-        {"backup_ended", last.ended_s},
-        {"backup_good_ended", good.ended_s},
-        {"backup_failed", last.failed || interrupted},
-        {"backup_interrupted", interrupted},
-        {"backup_max_age", backup_max_age_s},
-        {"backup_overdue", backup_is_overdue(good, backup_max_age_s, now_s)},
-    };
-    for (size_t i = 0; i < ARRAY_LEN(all) && count < max; i++)
-        ret[count++] = (struct counter){bytes_str(all[i].name), all[i].value};
-    return count;
+    counter_add(list, COUNTER_scrub_bytes, n->counters.scrub_bytes);
+    counter_add(list, COUNTER_scrub_running, s.state.running);
+    counter_add(list, COUNTER_scrub_ended, s.state.last_ended);
+    counter_add(list, COUNTER_scrub_good_ended, s.state.good_ended);
+    counter_add(list, COUNTER_scrub_damaged, damaged);
+    counter_add(list, COUNTER_scrub_repaired, repaired);
+    counter_add(list, COUNTER_scrub_unverified, unverified);
+    counter_add(list, COUNTER_scrub_max_age, scrub_max_age_s);
+    counter_add(list, COUNTER_scrub_overdue, scrub_is_overdue(&s.state, scrub_max_age_s, now_s));
+    counter_add(list, COUNTER_backup_ended, last.ended_s);
+    counter_add(list, COUNTER_backup_good_ended, good.ended_s);
+    counter_add(list, COUNTER_backup_failed, last.failed || interrupted);
+    counter_add(list, COUNTER_backup_interrupted, interrupted);
+    counter_add(list, COUNTER_backup_max_age, backup_max_age_s);
+    counter_add(list, COUNTER_backup_overdue, backup_is_overdue(good, backup_max_age_s, now_s));
 }

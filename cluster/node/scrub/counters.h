@@ -4,5 +4,4 @@
 
 #include "cluster/node/impl.h"
 
-/* Appends to the `count` counters in `ret`, up to `max`, and returns their new number. */
-uint32_t scrub_counters(struct node *n, struct counter *ret, uint32_t count, uint32_t max);
+void scrub_counters(struct node *n, struct counter_list *list);

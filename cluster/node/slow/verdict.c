@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/slow/verdict.h"
+#include "cluster/base/proto/counters.h"
 #include "cluster/node/link/peer.h"
 
 struct verdicts {
@@ -73,35 +74,20 @@ uint32_t verdicts_list(const struct node *n, struct slow_verdict ret[SLOW_PARTS]
     return count;
 }
 
-static uint32_t add_counters(struct arena *a, const char *prefix, struct slow_verdict v,
-                             struct counter *ret, uint32_t count, uint32_t max)
+void verdict_counters(struct node *n, struct counter_list *list)
 {
-    const char *name = arena_printf(a, "%s%s", prefix, slow_part_name(v.part));
-    if (count + 3 > max)
-        return count;
-    ret[count++] = (struct counter){bytes_str(name), v.own};
-    ret[count++] = (struct counter){bytes_str(arena_printf(a, "%s_others", name)), v.others};
-    ret[count++] = (struct counter){bytes_str(arena_printf(a, "%s_age_s", name)), v.age_s};
-    return count;
-}
-
-uint32_t verdict_counters(struct node *n, struct counter *ret, uint32_t count, uint32_t max)
-{
-    struct arena *a = &n->scratch;
     for (enum slow_part part = 0; part < SLOW_PARTS; part++)
         if (verdict_holds(n, part))
-            count = add_counters(a, "", describe(n, part), ret, count, max);
+            counter_add_verdict(list, 0, describe(n, part));
     for (unsigned i = 0; i < n->n_peers; i++) {
         const struct report *r = report_latest(n->peers[i]);
         for (enum slow_part part = 0; part < SLOW_PARTS; part++) {
             struct slow_verdict v = r->verdicts[part];
             v.age_s += (uint32_t)((n->now - r->at) / HOUSE_TICKS);
             if (r->slow_parts >> part & 1)
-                count =
-                    add_counters(a, arena_printf(a, "n%u_", n->peers[i]->id), v, ret, count, max);
+                counter_add_verdict(list, n->peers[i]->id, v);
         }
     }
-    return count;
 }
 
 void verdicts_init(struct node *n)

@@ -16,5 +16,5 @@ void verdict_take(struct node *n, enum slow_part part, struct finding f);
 bool verdict_holds(const struct node *n, enum slow_part part);
 /* Returns their number. */
 uint32_t verdicts_list(const struct node *n, struct slow_verdict ret[SLOW_PARTS]);
-/* For NODE_STATUS: appends this node's verdicts, and those that others have reported. Returns the new count. */
-uint32_t verdict_counters(struct node *n, struct counter *ret, uint32_t count, uint32_t max);
+/* Adds this node's verdicts to a status, and those that others have reported. */
+void verdict_counters(struct node *n, struct counter_list *list);

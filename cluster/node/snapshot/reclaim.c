@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/snapshot/reclaim.h"
 
+#include "cluster/base/proto/counters.h"
 #include "cluster/kv/meta/snapshot_catalog.h"
 #include "cluster/kv/snapshot/marks.h"
 #include "cluster/node/link/ask.h"
@@ -321,7 +322,7 @@ int serve_history_list(struct conn *c, uint64_t id, struct bytes body)
     return answer_held(c, id, MSG_history_list, body, &m);
 }
 
-uint32_t reclaim_counters(struct node *n, struct counter *ret, uint32_t count, uint32_t max)
+void reclaim_counters(struct node *n, struct counter_list *list)
 {
     g_autofree struct snapshot_catalog *c = local_catalog(n);
     uint64_t stored = 0, led = 0, sweeps = 0, scheduled_s = 0;
@@ -340,15 +341,10 @@ uint32_t reclaim_counters(struct node *n, struct counter *ret, uint32_t count, u
     for (unsigned i = 0; i < c->n; i++)
         if (c->all[i].kind == SNAPSHOT_SCHEDULED)
             scheduled_s = c->all[i].time / 1000000000;
-    const struct {
-        const char *name;
-        uint64_t value;
-    } all[] = {
-        {"user_snapshots", c->n},        {"history_bytes", stored},
-        {"history_led_bytes", led},      {"history_sweeps_due", sweeps},
-        {"schedule_taken", scheduled_s}, {"schedule_failing", c->failing_since_s > 0},
-    };
-    for (size_t i = 0; i < ARRAY_LEN(all) && count < max; i++)
-        ret[count++] = (struct counter){bytes_str(all[i].name), all[i].value};
-    return count;
+    counter_add(list, COUNTER_user_snapshots, c->n);
+    counter_add(list, COUNTER_history_bytes, stored);
+    counter_add(list, COUNTER_history_led_bytes, led);
+    counter_add(list, COUNTER_history_sweeps_due, sweeps);
+    counter_add(list, COUNTER_schedule_taken, scheduled_s);
+    counter_add(list, COUNTER_schedule_failing, c->failing_since_s > 0);
 }

@@ -20,8 +20,8 @@ extern const struct replica_part reclaim_part;
 NODISCARD int serve_snapshot_usage(struct conn *c, uint64_t id, struct bytes body);
 NODISCARD int serve_history_list(struct conn *c, uint64_t id, struct bytes body);
 
-/* Appends the counters about snapshots to the `count` in ret, up to `max`. Returns the new count. */
-uint32_t reclaim_counters(struct node *n, struct counter *ret, uint32_t count, uint32_t max);
+/* Adds the counters about snapshots to a status. */
+void reclaim_counters(struct node *n, struct counter_list *list);
 
 /* After its shard's first mark, a write has more inputs (../replica/damaged_inputs.h): the inline values that it
  * replaces. Such a MARK *overtakes* the writes that come before it is applied, and are not logged yet.

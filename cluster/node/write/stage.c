@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/node/write/stage.h"
+#include "cluster/base/proto/counters.h"
 #include "cluster/node/part.h"
 
 bool write_request_decode(struct write_request *w, struct arena *a)
@@ -227,21 +228,14 @@ static uint64_t count_waiting(const struct node *n, enum write_stage stage,
     return count;
 }
 
-uint32_t stages_counters(struct node *n, struct counter *all, uint32_t count, uint32_t max)
+void stages_counters(struct node *n, struct counter_list *list)
 {
-    static const char *const names[] = {"waiting", "longest_ms", "waits", "waited_ms"};
     for (enum write_stage stage = 0; stage < WRITE_STAGES; stage++) {
-        const uint64_t waits = n->counters.stages[stage].waits;
-        if (waits == 0 || count + ARRAY_LEN(names) > max)
+        struct stage_counters c = {.waits = n->counters.stages[stage].waits,
+                                   .waited_ms = n->counters.stages[stage].waited_ms};
+        if (c.waits == 0)
             continue;
-        uint64_t longest_ms;
-        const uint64_t waiting = count_waiting(n, stage, &longest_ms);
-        const uint64_t values[] = {waiting, longest_ms, waits, n->counters.stages[stage].waited_ms};
-        for (size_t i = 0; i < ARRAY_LEN(names); i++) {
-            const char *name =
-                arena_printf(&n->scratch, "stage_%s_%s", write_stage_name(stage), names[i]);
-            all[count++] = (struct counter){bytes_str(name), values[i]};
-        }
+        c.waiting = count_waiting(n, stage, &c.longest_ms);
+        counter_add_stage(list, stage, c);
     }
-    return count;
 }

@@ -123,5 +123,5 @@ struct request *stage_unpark(struct parked *p);
 void stage_cancel(struct parked *p, int err);
 void stage_cancel_all(struct group *g, enum write_stage stage, int err);
 
-/* Appends the counters of write_stage.h to the `count` in `all`, up to `max`. Returns the new count. */
-uint32_t stages_counters(struct node *n, struct counter *all, uint32_t count, uint32_t max);
+/* Adds to a status the counters of each stage at which a write has waited since the node started. */
+void stages_counters(struct node *n, struct counter_list *list);

@@ -17,11 +17,11 @@ const char *age_text(uint64_t s, char text[AGE_TEXT_MAX])
     return text;
 }
 
-uint64_t age_limit(const struct health_view *v, const char *counter)
+uint64_t age_limit(const struct health_view *v, enum counter_id counter)
 {
     uint64_t least = 0;
     for (unsigned i = 0; i < v->n; i++) {
-        uint64_t limit = v->nodes[i].reply ? status_counter(v->nodes[i].reply, counter, 0) : 0;
+        uint64_t limit = counter_value(v->nodes[i].reply, counter, 0);
         if (limit > 0 && (least == 0 || limit < least))
             least = limit;
     }

@@ -2,6 +2,7 @@
 /* age.h - how long ago something happened, and how long ago it may be by the nodes' settings. Pure. */
 #pragma once
 
+#include "cluster/base/proto/counters.h"
 #include "cluster/survey/health/health.h"
 
 #define AGE_TEXT_MAX 32
@@ -15,5 +16,5 @@ static inline uint64_t age_of(uint64_t then_s, uint64_t now_s)
 /* "40 seconds", "5 minutes", "30 hours", "12 days", rounded down. Returns `text`. */
 const char *age_text(uint64_t s, char text[AGE_TEXT_MAX]);
 
-/* The strictest limit that a node reports under this counter's name, in seconds; 0: none does. */
-uint64_t age_limit(const struct health_view *v, const char *counter);
+/* The strictest limit that a node reports in this counter, in seconds; 0: none does. */
+uint64_t age_limit(const struct health_view *v, enum counter_id counter);

@@ -5,6 +5,7 @@
 #include <stdarg.h>
 #include <string.h>
 #include "cluster/base/level.h"
+#include "cluster/base/proto/counters.h"
 #include "cluster/survey/detours.h"
 #include "cluster/survey/health/finding.h"
 #include "cluster/survey/health/health_backup.h"
@@ -72,8 +73,8 @@ void findings_set_result(GArray *to, const char *result, uint64_t age_s)
 
 static bool disk_is_full(const struct status_node *n)
 {
-    return n && n->reply && status_counter(n->reply, "disk_total", 0) > 0 &&
-           status_counter(n->reply, "disk_room", 0) == 0;
+    return n && n->reply && counter_value(n->reply, COUNTER_disk_total, 0) > 0 &&
+           counter_value(n->reply, COUNTER_disk_room, 0) == 0;
 }
 
 /* A leader without room hands over. It may pick any voter that is ready, so all of them need room. */
@@ -103,14 +104,14 @@ static bool stops_writes(const struct status_groups *groups, const struct status
 
 static bool disk_is_short(const struct status_node *n)
 {
-    uint64_t total = status_counter(n->reply, "disk_total", 0);
-    return total > 0 && status_counter(n->reply, "disk_room", 0) <= total / 100 * ROOM_PERCENT;
+    uint64_t total = counter_value(n->reply, COUNTER_disk_total, 0);
+    return total > 0 && counter_value(n->reply, COUNTER_disk_room, 0) <= total / 100 * ROOM_PERCENT;
 }
 
 static void judge_disk(const struct status_node *n, bool stops, GArray *ret)
 {
-    uint64_t total = status_counter(n->reply, "disk_total", 0),
-             room = status_counter(n->reply, "disk_room", 0);
+    uint64_t total = counter_value(n->reply, COUNTER_disk_total, 0),
+             room = counter_value(n->reply, COUNTER_disk_room, 0);
     if (!disk_is_short(n))
         return;
     if (room == 0)
@@ -167,7 +168,7 @@ static void judge_node(const struct health_view *v, const struct status_node *n,
     bool stops = stops_writes(v->groups, n);
     if (stops || !has_finding(causes, n->node, "disk-full"))
         judge_disk(n, stops, ret);
-    const uint64_t hang_s = status_counter(n->reply, "read_hang_ms", 0) / 1000;
+    const uint64_t hang_s = counter_value(n->reply, COUNTER_read_hang_ms, 0) / 1000;
     if (hang_s > 0)
         findings_add(
             ret, HEALTH_DEGRADED, "reads-hang", n->node,
@@ -207,7 +208,7 @@ static void judge_bootstrap(const struct health_view *v, GArray *first)
 {
     const struct group_view *zero = status_group(v->groups, 0);
     const struct status_node *leader = zero ? status_node(v->groups, zero->leader) : NULL;
-    if (leader && leader->reply && status_counter(leader->reply, "bootstrap_pending", 0))
+    if (leader && leader->reply && counter_value(leader->reply, COUNTER_bootstrap_pending, 0))
         findings_add(first, HEALTH_DEGRADED, "new-cluster", 0,
                      "the cluster is new, and is still creating its groups; once all nodes run, "
                      "that takes a few seconds");

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/survey/health/health_backup.h"
 #include "cluster/base/proto/backup_outcome.h"
+#include "cluster/base/proto/counters.h"
 #include "cluster/base/text/duration.h"
 #include "cluster/survey/health/age.h"
 #include "cluster/survey/health/finding.h"
@@ -54,7 +55,7 @@ static bool was_interrupted(const struct health_view *v)
     for (unsigned i = 0; i < v->n; i++)
         if (v->nodes[i].reply && (!best || v->nodes[i].node == v->members->leader))
             best = v->nodes[i].reply;
-    return best && status_counter(best, "backup_interrupted", 0);
+    return counter_value(best, COUNTER_backup_interrupted, 0);
 }
 
 static void judge_interrupted(const struct health_view *v, struct backup_start start,
@@ -78,7 +79,7 @@ void health_backup(const struct health_view *v, GArray *ret)
         backup_outcome_of(record_list_find(v->records, BACKUP_GOOD_RECORD));
     const struct backup_start start =
         backup_start_of(record_list_find(v->records, BACKUP_BEGUN_RECORD));
-    const uint64_t limit = age_limit(v, "backup_max_age");
+    const uint64_t limit = age_limit(v, COUNTER_backup_max_age);
     char text[DURATION_TEXT_MAX], age[AGE_TEXT_MAX];
     if (backup_is_overdue(good, limit, v->now_s))
         findings_add(

@@ -2,6 +2,7 @@
 #include "cluster/survey/health/health_certs.h"
 
 #include <inttypes.h>
+#include "cluster/base/proto/counters.h"
 
 #define CERT_DAYS 30
 #define DAY_S     86400
@@ -29,9 +30,9 @@ void health_client_cert(const char *name, uint64_t ends, uint64_t now_s, GArray 
 }
 
 /* 0: the node does not answer, or has no certificate. */
-static uint64_t end_of(const struct status_node *n, const char *counter)
+static uint64_t end_of(const struct status_node *n, enum counter_id counter)
 {
-    return n->reply ? status_counter(n->reply, counter, 0) : 0;
+    return counter_value(n->reply, counter, 0);
 }
 
 /* Each machine has its own copy of ca.crt. If one is good, the others only need that. */
@@ -41,7 +42,8 @@ static void judge_authority(const struct health_view *v, GArray *ret)
     uint64_t soonest = UINT64_MAX;
     bool renewed = false;
     for (unsigned i = 0; i <= v->n; i++) {
-        const uint64_t ends = i < v->n ? end_of(&v->nodes[i], "authority_ends") : v->authority_ends;
+        const uint64_t ends =
+            i < v->n ? end_of(&v->nodes[i], COUNTER_authority_ends) : v->authority_ends;
         if (!ends_soon(ends, v->now_s)) {
             renewed |= ends > 0;
             continue;
@@ -72,7 +74,7 @@ void health_certs(const struct health_view *v, GArray *ret)
     judge_authority(v, ret);
     for (unsigned i = 0; i < v->n; i++) {
         const struct status_node *n = &v->nodes[i];
-        const uint64_t own = end_of(n, "own_certificate_ends");
+        const uint64_t own = end_of(n, COUNTER_own_certificate_ends);
         if (!ends_soon(own, v->now_s))
             continue;
         g_autofree char *when = end_text(own, v->now_s);

@@ -2,6 +2,7 @@
 #include "cluster/survey/health/health_delegation.h"
 
 #include <inttypes.h>
+#include "cluster/base/proto/counters.h"
 #include "cluster/base/proto/delegation.h"
 #include "cluster/survey/health/age.h"
 #include "cluster/survey/delegation_list.h"
@@ -30,7 +31,7 @@ static enum obstacle obstacle_of(const struct health_view *v, const struct group
     for (unsigned i = 0; i < v->n; i++) {
         const struct status_node *n = &v->nodes[i];
         if (status_replica(n, g->gid) &&
-            status_counter(n->reply, "disk_room", UINT64_MAX) < TXN_BYTES_MAX)
+            counter_value(n->reply, COUNTER_disk_room, UINT64_MAX) < TXN_BYTES_MAX)
             return NO_SPACE;
     }
     return NO_ANSWER;

@@ -2,6 +2,7 @@
 #include "cluster/survey/health/health_heal.h"
 
 #include <inttypes.h>
+#include "cluster/base/proto/counters.h"
 #include "cluster/base/text/duration.h"
 #include "cluster/base/placement/placement.h"
 #include "cluster/base/proto/heal_state.h"
@@ -23,7 +24,7 @@ static const struct msg_node_status_reply *reply_of(const struct health_view *v,
 static uint64_t heal_after_of(const struct health_view *v, uint32_t node)
 {
     const struct msg_node_status_reply *r = reply_of(v, node);
-    return r ? status_counter(r, "heal_after_s", UNKNOWN) : UNKNOWN;
+    return counter_value(r, COUNTER_heal_after_s, UNKNOWN);
 }
 
 static const char *heal_after_text(uint64_t s, char text[DURATION_TEXT_MAX])
@@ -209,7 +210,7 @@ static bool could_spread(const struct health_view *v, const struct zones *zones,
         if (!r || m->roles == 0 || (m->roles & MEMBER_DRAINED))
             continue;
         if (node_set_has(&home, m->node) || !g ||
-            status_counter(r, "disk_room", UNKNOWN) > g->status->bytes)
+            counter_value(r, COUNTER_disk_room, UNKNOWN) > g->status->bytes)
             placement_add(&candidates, m->node, 0);
     }
     return placement_spread(&candidates, &home, &from, &to);

@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 #include "cluster/base/level.h"
+#include "cluster/base/proto/counters.h"
 #include "cluster/survey/health/age.h"
 #include "cluster/survey/health/finding.h"
 
@@ -10,14 +11,14 @@ static void judge_confinement(const struct health_view *v, GArray *ret)
 {
     const char *when = v->level->level < LEVEL_11 ? "will fail after the upgrade" : "fail";
     for (const struct status_node *n = v->nodes; n < v->nodes + v->n; n++) {
-        if (n->reply && status_counter(n->reply, "commands_unconfined", 0))
+        if (counter_value(n->reply, COUNTER_commands_unconfined, 0))
             findings_add(
                 ret, HEALTH_WELL, "job-confinement", n->node,
                 "n%u may not make mounts in its container, so the commands of jobs can use "
                 "all its files and its network; give it CAP_SYS_ADMIN, or accept that with: "
                 "raftfsctl set job-access all",
                 n->node);
-        if (n->reply && status_counter(n->reply, "commands_refused", 0))
+        if (counter_value(n->reply, COUNTER_commands_refused, 0))
             findings_add(
                 ret, HEALTH_WELL, "job-confinement", n->node,
                 "n%u cannot confine the commands of jobs, so they %s there; its log has the "
@@ -31,11 +32,11 @@ static void judge_results(const struct health_view *v, GArray *ret)
 {
     const struct group_view *zero = status_group(v->groups, 0);
     const struct status_node *leader = zero ? status_node(v->groups, zero->leader) : NULL;
-    uint64_t jobs = leader && leader->reply ? status_counter(leader->reply, "results", 0) : 0;
+    uint64_t jobs = leader && leader->reply ? counter_value(leader->reply, COUNTER_results, 0) : 0;
     if (jobs == 0)
         return;
-    uint64_t failed = status_counter(leader->reply, "results_failed", 0),
-             age_s = status_counter(leader->reply, "results_age_s", 0);
+    uint64_t failed = counter_value(leader->reply, COUNTER_results_failed, 0),
+             age_s = counter_value(leader->reply, COUNTER_results_age_s, 0);
     char age[AGE_TEXT_MAX];
     if (failed > 0)
         findings_add(ret, HEALTH_WELL, "job-results", 0,

@@ -2,18 +2,14 @@
 #include "cluster/survey/health/health_pages.h"
 
 #include <inttypes.h>
+#include "cluster/base/proto/counters.h"
 #include "cluster/base/text/key_text.h"
 #include "cluster/survey/health/finding.h"
-
-static uint64_t count_of(const struct status_node *node, const char *counter)
-{
-    return node->reply ? status_counter(node->reply, counter, 0) : 0;
-}
 
 bool pages_are_lost(const struct status_node *nodes, unsigned n)
 {
     for (unsigned i = 0; i < n; i++)
-        if (count_of(&nodes[i], "values_lost") > 0)
+        if (counter_value(nodes[i].reply, COUNTER_values_lost, 0) > 0)
             return true;
     return false;
 }
@@ -25,7 +21,7 @@ static void judge_lost(const struct status_node *nodes, unsigned n, GArray *ret)
     bool any_down = false;
     for (unsigned i = 0; i < n; i++) {
         any_down |= !nodes[i].reply;
-        if (count_of(&nodes[i], "values_lost") > 0)
+        if (counter_value(nodes[i].reply, COUNTER_values_lost, 0) > 0)
             losers[n_losers++] = nodes[i].node;
     }
     g_autofree char *names = nodes_text(losers, n_losers, ", ");
@@ -41,7 +37,7 @@ void health_pages(const struct status_node *nodes, unsigned n, GArray *ret)
     if (pages_are_lost(nodes, n))
         judge_lost(nodes, n, ret);
     for (unsigned i = 0; i < n; i++) {
-        const uint64_t damaged = count_of(&nodes[i], "values_damaged");
+        const uint64_t damaged = counter_value(nodes[i].reply, COUNTER_values_damaged, 0);
         if (damaged == 0)
             continue;
         findings_add(ret, HEALTH_DEGRADED, "data-damaged", nodes[i].node,

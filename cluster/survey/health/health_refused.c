@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/survey/health/health_refused.h"
 
+#include "cluster/base/proto/counters.h"
 #include "cluster/base/text/key_text.h"
 #include "cluster/survey/health/finding.h"
 
@@ -10,16 +11,10 @@
     "in "                                                                                          \
     "which you can look for the files; see raftfs-troubleshooting(7)"
 
-static bool reports(const struct status_node *n, const char *what, uint32_t other)
-{
-    char name[32];
-    g_snprintf(name, sizeof(name), "%s_n%u", what, other);
-    return n->reply && status_counter(n->reply, name, 0) != 0;
-}
-
 static bool refuses(const struct status_node *a, const struct status_node *b)
 {
-    return reports(a, "refuses", b->node) || reports(b, "refused_by", a->node);
+    return counter_flag(a->reply, PEER_REFUSES, b->node) ||
+           counter_flag(b->reply, PEER_REFUSED_BY, a->node);
 }
 
 /* Lists the nodes that refuse `n`. It looks beyond v->nodes, because the list of members may come

@@ -132,7 +132,7 @@ void scrub_passes_judge(const struct scrub_summary *s, unsigned shards, uint64_t
 void health_scrub(const struct health_view *v, GArray *ret)
 {
     CLEANUP(arena_finish) struct arena a = {0};
-    const uint64_t limit = age_limit(v, "scrub_max_age");
+    const uint64_t limit = age_limit(v, COUNTER_scrub_max_age);
     char text[DURATION_TEXT_MAX];
     struct scrub_summary s;
     struct scrub_issue *issues;

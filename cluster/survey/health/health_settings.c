@@ -2,6 +2,7 @@
 #include "cluster/survey/health/health_settings.h"
 
 #include <inttypes.h>
+#include "cluster/base/proto/counters.h"
 #include "cluster/survey/health/finding.h"
 #include "cluster/survey/setting_list.h"
 
@@ -21,7 +22,7 @@ static void judge_values(const struct health_view *v, GArray *ret)
 /* 0: the node does not answer. */
 static uint64_t min_uid_of(const struct status_node *n)
 {
-    return n->reply ? status_counter(n->reply, "job_min_uid", 0) : 0;
+    return counter_value(n->reply, COUNTER_job_min_uid, 0);
 }
 
 static void judge_min_uid(const struct health_view *v, GArray *ret)

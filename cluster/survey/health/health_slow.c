@@ -2,6 +2,7 @@
 #include "cluster/survey/health/health_slow.h"
 
 #include <inttypes.h>
+#include "cluster/base/proto/counters.h"
 #include "cluster/base/proto/slow_part.h"
 #include "cluster/survey/health/redundancy.h"
 
@@ -9,32 +10,13 @@
 /* A large write takes its time, above all while the stores write the same data. */
 #define SLOW_BYTES_PER_MS 2000
 
-static uint64_t counter_of(const struct status_node *n, const char *prefix, enum slow_part part,
-                           const char *suffix)
-{
-    g_autofree char *name = g_strconcat(prefix, slow_part_name(part), suffix, NULL);
-    return n->reply ? status_counter(n->reply, name, 0) : 0;
-}
-
-static struct slow_verdict verdict_at(const struct status_node *n, const char *prefix,
-                                      enum slow_part part)
-{
-    return (struct slow_verdict){
-        .part = (uint8_t)part,
-        .own = counter_of(n, prefix, part, ""),
-        .others = counter_of(n, prefix, part, "_others"),
-        .age_s = (uint32_t)counter_of(n, prefix, part, "_age_s"),
-    };
-}
-
 /* Behind a bad link, the node itself may not answer in time. `own` is 0 if there is no verdict. */
 static struct slow_verdict find_verdict(const struct health_view *v, const struct status_node *n,
                                         enum slow_part part)
 {
-    g_autofree char *prefix = g_strdup_printf("n%u_", n->node);
-    struct slow_verdict found = verdict_at(n, "", part);
+    struct slow_verdict found = counter_verdict(n->reply, 0, part);
     for (unsigned i = 0; !n->reply && found.own == 0 && i < v->n; i++)
-        found = verdict_at(&v->nodes[i], prefix, part);
+        found = counter_verdict(v->nodes[i].reply, n->node, part);
     return found;
 }
 
@@ -48,14 +30,14 @@ static void add_verdict(GArray *findings, enum health how, uint32_t node,
 
 static uint64_t log_us_of(const struct status_node *n)
 {
-    return n->reply ? status_counter(n->reply, "log_sync_us", 0) : 0;
+    return counter_value(n->reply, COUNTER_log_sync_us, 0);
 }
 
 static bool logs_slowly(const struct status_node *n)
 {
     return n->reply &&
            log_us_of(n) / 1000 >=
-               SLOW_LOG_MS + status_counter(n->reply, "log_sync_bytes", 0) / SLOW_BYTES_PER_MS;
+               SLOW_LOG_MS + counter_value(n->reply, COUNTER_log_sync_bytes, 0) / SLOW_BYTES_PER_MS;
 }
 
 /* Whether half of some group's voters have slow disks, and this node is one of them. */

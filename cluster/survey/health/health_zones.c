@@ -2,6 +2,7 @@
 #include "cluster/survey/health/health_zones.h"
 
 #include "cluster/base/placement/placement.h"
+#include "cluster/base/proto/counters.h"
 #include "cluster/base/text/key_text.h"
 #include "cluster/survey/health/finding.h"
 #include "cluster/survey/health/unready.h"
@@ -52,7 +53,7 @@ static const char *decisive_zone(const struct health_view *v, const struct zones
 static uint64_t zone_pending(const struct health_view *v, uint32_t node)
 {
     const struct status_node *n = status_node(v->groups, node);
-    return n && n->reply ? status_counter(n->reply, "zone_pending", UNKNOWN) : UNKNOWN;
+    return n && n->reply ? counter_value(n->reply, COUNTER_zone_pending, UNKNOWN) : UNKNOWN;
 }
 
 static bool votes_will_move(const struct health_view *v, const struct zones *zones)

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/survey/health/redundancy.h"
 
+#include "cluster/base/proto/counters.h"
+
 /* So long after its start a node that the leader does not hear is not called cut off. */
 #define STARTING_MS 5000
 
@@ -97,7 +99,7 @@ static bool is_merely_busy(const struct status_groups *g, const struct group_vie
                            const struct member_readiness *m)
 {
     return m->state == REPLICA_BEHIND && m->bytes_left > 0 && m->bytes_left <= g->backlog_max &&
-           status_counter(status_node(g, v->leader)->reply, "write_wait_ms", 0) >=
+           counter_value(status_node(g, v->leader)->reply, COUNTER_write_wait_ms, 0) >=
                WRITE_WAIT_BUSY_MS;
 }
 

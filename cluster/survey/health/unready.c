@@ -2,6 +2,7 @@
 #include "cluster/survey/health/unready.h"
 
 #include <inttypes.h>
+#include "cluster/base/proto/counters.h"
 #include "cluster/base/text/key_text.h"
 #include "cluster/survey/health/health_rewound.h"
 
@@ -65,7 +66,7 @@ static void add_room(const struct status_groups *g, struct unready *u)
     if (!u->answers)
         return;
     const struct msg_node_status_reply *reply = status_node(g, u->node)->reply;
-    u->room_needed = status_counter(reply, "snapshot_room_needed", 0);
+    u->room_needed = counter_value(reply, COUNTER_snapshot_room_needed, 0);
     u->disk_free = reply->disk_free;
 }
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-foreach name : ['addr', 'buf', 'codec', 'conf', 'delay_window', 'detour', 'disk_posix', 'durable', 'duration', 'err', 'id_list', 'identity', 'job_access', 'json', 'level', 'log', 'msg', 'nearest', 'planner', 'rng', 'settings', 'size', 'spawn', 't']
+foreach name : ['addr', 'buf', 'codec', 'conf', 'counters', 'delay_window', 'detour', 'disk_posix', 'durable', 'duration', 'err', 'id_list', 'identity', 'job_access', 'json', 'level', 'log', 'msg', 'nearest', 'planner', 'rng', 'settings', 'size', 'spawn', 't']
   test('base_' + name,
     executable('base_' + name, name + '.c',
       dependencies: t_dep),

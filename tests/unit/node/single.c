@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* One node alone: the shortest way of a request. */
+#include "cluster/base/proto/counters.def.h"
 #include "tests/unit/node/cluster.h"
 
 static struct cluster *one(struct test_client **ret)
@@ -151,7 +152,18 @@ TEST(status_tells_role_index_and_sessions)
     cluster_destroy(c);
 }
 
+/* The page of metrics would show 0 for one that nothing adds. client_counter fails for it. */
+TEST(the_status_has_every_counter_that_is_a_metric)
+{
+    struct cluster *c = cluster_create(&(struct cluster_options){.n = 1});
+    struct test_client *k = client_at_leader(c, ROLE_CLIENT);
+#define ASK(name, ...) (void)client_counter(k, #name);
+#define SKIP(...)
+    STATUS_COUNTERS(ASK, SKIP)
+    cluster_destroy(c);
+}
+
 T_MAIN(T(a_value_that_was_put_is_read), T(an_absent_key_has_version_0), T(the_same_seq_writes_once),
        T(requests_of_one_round_share_one_log_write), T(what_was_answered_is_there_after_a_crash),
        T(a_flushed_log_is_cut_and_the_rest_replayed), T(a_lost_log_is_refused_not_replaced),
-       T(status_tells_role_index_and_sessions))
+       T(status_tells_role_index_and_sessions), T(the_status_has_every_counter_that_is_a_metric))
