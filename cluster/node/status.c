@@ -374,6 +374,9 @@ static void fill_counters(struct node *n, struct counter_list *list)
     counter_add(list, COUNTER_garbage_copied, c->garbage_copied);
     counter_add(list, COUNTER_garbage_freed, c->garbage_freed);
     counter_add(list, COUNTER_store_waits, c->store_waits);
+    counter_add(list, COUNTER_writes_busy_store, c->writes_busy_store);
+    counter_add(list, COUNTER_writes_busy_gc, c->writes_busy_gc);
+    counter_add(list, COUNTER_writes_busy_repair, c->writes_busy_repair);
     counter_add(list, COUNTER_snapshots_sent, c->snapshots_sent);
     counter_add(list, COUNTER_snapshots_installed, c->snapshots_installed);
     counter_add(list, COUNTER_repairs, c->repairs);

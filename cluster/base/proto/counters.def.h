@@ -106,6 +106,12 @@
       "Space freed by garbage collection.")                                                        \
     M(store_waits, "raftfs_store_backpressure_total", COUNTER,                                     \
       "Writes delayed because a store was behind.")                                                \
+    M(writes_busy_store, "raftfs_writes_delayed_by_store_total", COUNTER,                          \
+      "Writes that this leader answered with BUSY because its store was behind.")                  \
+    M(writes_busy_gc, "raftfs_writes_delayed_by_gc_total", COUNTER,                                \
+      "Writes that this leader answered with BUSY because garbage collection was behind.")         \
+    M(writes_busy_repair, "raftfs_writes_delayed_by_repair_total", COUNTER,                        \
+      "Writes that this leader answered with BUSY so that a repair can catch up.")                 \
     M(raft_dropped, "raftfs_raft_dropped_total", COUNTER,                                          \
       "Messages to other nodes dropped because a queue was full.")                                 \
     M(raft_received, "raftfs_raft_received_total", COUNTER,                                        \

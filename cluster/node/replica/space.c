@@ -218,7 +218,7 @@ static bool deletes(const struct msg_txn *t)
     return any;
 }
 
-static uint64_t bytes_written(const struct msg_txn *t)
+uint64_t space_bytes_written(const struct msg_txn *t)
 {
     uint64_t sum = 0;
     for (uint32_t i = 0; i < t->n_writes; i++)
@@ -238,7 +238,7 @@ static int reuse(struct group *g, const struct msg_txn *t, bool part)
     int err = kv_try_space(g->kv, cold_read_prefetch(g), t, &own, &copies);
     if (err < 0)
         return err;
-    uint64_t bytes = bytes_written(t) + copies;
+    uint64_t bytes = space_bytes_written(t) + copies;
     uint64_t freed = n->freed_bytes + own;
     /* Transactions that delete rows also count them, mark them, or put a name elsewhere. So may a
      * part of one, and the deletes may be in another part. */
@@ -257,8 +257,6 @@ static int reuse(struct group *g, const struct msg_txn *t, bool part)
 int space_check(struct group *g, const struct msg_txn *t, bool part)
 {
     const struct node *n = g->node;
-    if (upkeep_write_must_wait(g, bytes_written(t)))
-        return -ERR_BUSY;
     int err = space_paused(n) ? -ERR_NO_SPACE : space_refuses(n) ? reuse(g, t, part) : 0;
     /* Busy also if the disk only seems to be full: the next look is soon. */
     return err == -ERR_NO_SPACE && (group_hands_over(g) || !n->low_space) ? -ERR_BUSY : err;
@@ -267,9 +265,9 @@ int space_check(struct group *g, const struct msg_txn *t, bool part)
 int space_check_owed(struct group *g, const struct msg_txn *t)
 {
     const struct node *n = g->node;
-    if (upkeep_write_must_wait(g, bytes_written(t)) || space_paused(n))
+    if (space_paused(n))
         return -ERR_BUSY;
-    if (!space_refuses(n) || space_for(n, 2 * bytes_written(t) + upkeep_claimed(n)))
+    if (!space_refuses(n) || space_for(n, 2 * space_bytes_written(t) + upkeep_claimed(n)))
         return 0;
     int err = reuse(g, t, true);
     return err == -ERR_NO_SPACE ? -ERR_BUSY : err;

@@ -38,6 +38,7 @@ bool space_refuses(const struct node *n); /* growth is refused */
 bool space_paused(const struct node *n);  /* the log waits for room: no write at all */
 /* Soon growth will be refused: what can be done without must go (pinned_view.h). */
 bool space_is_short(const struct node *n);
+uint64_t space_bytes_written(const struct msg_txn *t); /* the size of the values that it writes */
 /* May the group, which is led here, take this transaction, or this part of one (others may be in
  * other groups)? 0: yes. -ERR_NO_SPACE. -ERR_BUSY: soon, or another leader may take it.
  * STORE_MISS, as in cold_read.h. */

@@ -73,9 +73,13 @@ bool upkeep_must_wait(const struct group *g)
     return behind;
 }
 
-bool upkeep_write_must_wait(const struct group *g, uint64_t bytes)
+enum backpressure upkeep_backpressure(const struct group *g, uint64_t bytes)
 {
-    const bool lags = bytes >= PAGE_BYTES && g->store && pages_collector_lags(g->store->pages);
-    g->node->counters.store_waits += lags;
-    return lags || upkeep_must_wait(g) || !repair_throttle_admits(g, bytes);
+    if (bytes >= PAGE_BYTES && g->store && pages_collector_lags(g->store->pages)) {
+        g->node->counters.store_waits++;
+        return BACKPRESSURE_GC;
+    }
+    if (upkeep_must_wait(g))
+        return BACKPRESSURE_STORE;
+    return repair_throttle_admits(g, bytes) ? BACKPRESSURE_NONE : BACKPRESSURE_REPAIR;
 }

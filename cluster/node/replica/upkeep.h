@@ -19,7 +19,15 @@ uint64_t upkeep_flush_bytes(const struct group *g); /* of log between two flushe
 /* The store is behind, and more writes would make RocksDB hold up the loop, or pile up garbage. So a
  * leader answers BUSY, and a follower takes no entries. Counts each true result. */
 bool upkeep_must_wait(const struct group *g);
-/* The same for a leader that is asked to write so many bytes. File data waits earlier, for garbage
- * collection, so that other writes and the followers seldom have to. Writes also wait for a repair
- * (repair_throttle.h), which counts the bytes if the result is false. */
-bool upkeep_write_must_wait(const struct group *g, uint64_t bytes);
+
+/* Why a leader puts off a write. */
+enum backpressure : uint8_t {
+    BACKPRESSURE_NONE,
+    /* The page collector has a debt. Only file data waits for it, so that other writes and the followers seldom have
+     * to wait for the store. */
+    BACKPRESSURE_GC,
+    BACKPRESSURE_STORE,  /* upkeep_must_wait */
+    BACKPRESSURE_REPAIR, /* repair_throttle.h */
+};
+/* The first reason against a write of so many bytes. If there is none, the repair throttle has counted the bytes. */
+enum backpressure upkeep_backpressure(const struct group *g, uint64_t bytes);

@@ -269,7 +269,7 @@ static bool admit(struct import_copy *c, uint64_t bytes)
     if (c->catches_up)
         return !upkeep_must_wait(c->group);
     if (!pace_allows(n, PACE_SHARD, import_copy_share(c)) ||
-        upkeep_write_must_wait(c->group, bytes))
+        upkeep_backpressure(c->group, bytes) != BACKPRESSURE_NONE)
         return false;
     pace_charge(n, PACE_SHARD, bytes);
     return true;

@@ -7,6 +7,7 @@
 #include "cluster/node/replica/cold_read.h"
 #include "cluster/node/replica/damaged_inputs.h"
 #include "cluster/node/replica/space.h"
+#include "cluster/node/replica/upkeep.h"
 #include "cluster/node/shard/write_throttle.h"
 #include "cluster/node/txn/coordinate.h"
 #include "cluster/node/txn/lock_queue.h"
@@ -30,6 +31,26 @@ static int answer_if_applied(struct group *g, struct write_request *w)
     return STAGE_TAKEN;
 }
 
+/* Answers BUSY while background work must catch up, however much space there is. */
+static int check_backpressure(struct group *g, const struct msg_txn *t)
+{
+    struct node_counters *c = &g->node->counters;
+    switch (upkeep_backpressure(g, space_bytes_written(t))) {
+    case BACKPRESSURE_NONE:
+        return 0;
+    case BACKPRESSURE_GC:
+        c->writes_busy_gc++;
+        break;
+    case BACKPRESSURE_STORE:
+        c->writes_busy_store++;
+        break;
+    case BACKPRESSURE_REPAIR:
+        c->writes_busy_repair++;
+        break;
+    }
+    return -ERR_BUSY;
+}
+
 static int check_space(struct group *g, const struct write_request *w)
 {
     const struct msg_txn *t = &w->txn;
@@ -49,9 +70,9 @@ static void make_take_fail(struct write_request *w, struct arena *a)
     w->body = arena_copy(a, enc_view(&refused));
 }
 
-/* Refuses a write that needs a damaged value, or more space than there is. This follows STAGE_WINDOW because it
- * charges the space, which must happen shortly before the write is logged. */
-static int check_inputs_and_space(struct group *g, struct write_request *w)
+/* Refuses a write that needs a damaged value, meets backpressure, or needs more space than there is. This follows
+ * STAGE_WINDOW because it charges the space, which must happen shortly before the write is logged. */
+static int check_admissible(struct group *g, struct write_request *w)
 {
     if (w->kind == WRITE_FREEZE)
         return 0;
@@ -59,6 +80,8 @@ static int check_inputs_and_space(struct group *g, struct write_request *w)
         w->kind == WRITE_PREPARE ? kv_check(g->kv, &w->txn) : 0; /* serve_txn has checked a TXN */
     if (err == 0)
         err = inputs_check(g, &w->txn);
+    if (err == 0)
+        err = check_backpressure(g, &w->txn);
     if (err == 0)
         err = check_space(g, w);
     if (err < 0)
@@ -117,7 +140,7 @@ const struct stage write_stages[WRITE_STAGES] = {
                       .waits_once = true,
                       .ends_with_conn = true,
                       .bytes_max = WRITE_QUEUE_BYTES_MAX},
-    [STAGE_SHARD_MOVE] = {.before = check_inputs_and_space,
+    [STAGE_SHARD_MOVE] = {.before = check_admissible,
                           .kinds = WRITE_TXN,
                           .admit = throttle_admit,
                           .resume = RESUME_AT_START,

@@ -389,6 +389,7 @@ static unsigned repair_beside_writer(size_t bytes)
     cluster_run(c, HOUSE_TICKS);
     for (unsigned i = 0; i < 10; i++)
         assert_int_equal(put_new_key(k, me, ++seq, KIB(64)), 0);
+    assert_int_equal(client_counter(k, "writes_busy_repair"), refused);
     cluster_destroy(c);
     return refused;
 }

@@ -55,6 +55,27 @@ TEST(a_leader_whose_store_is_behind_answers_busy_to_writes_and_serves_reads)
     cluster_destroy(c);
 }
 
+TEST(a_write_that_is_put_off_counts_for_its_first_reason_only)
+{
+    struct test_client *k;
+    uint64_t me;
+    struct cluster *c = start(1, &k, &me);
+    struct pages *p = store_of(c, 1)->pages;
+    g_autofree char *page = g_strnfill(PAGE_BYTES, 'x');
+    fall_behind(store_of(c, 1));
+    p->all_pages = UINT32_MAX;
+    p->pace = (struct pace){.debt = 1, .works_until = UINT64_MAX};
+    assert_int_equal(client_put(k, me, 1, "a", page), ERR_BUSY);
+    assert_int_equal(client_put(k, me, 1, "a", "x"), ERR_BUSY);
+    assert_int_equal(client_put(k, me, 1, "a", "x"), ERR_BUSY);
+    assert_int_equal(client_counter(k, "writes_busy_gc"), 1);
+    assert_int_equal(client_counter(k, "writes_busy_store"), 2);
+    assert_int_equal(client_counter(k, "writes_busy_repair"), 0);
+    p->all_pages = 0;
+    store_of(c, 1)->ops = usual_ops;
+    cluster_destroy(c);
+}
+
 TEST(a_follower_whose_store_is_behind_takes_no_entries_calls_no_election_and_catches_up)
 {
     struct test_client *k;
