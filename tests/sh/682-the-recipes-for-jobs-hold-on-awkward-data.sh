@@ -47,9 +47,8 @@ recipe raftfs-job.5 archives | gives "searching archives"
 head -c 20000 logs/a.tar.gz | gunzip 2>/dev/null | gzip >logs/b.tar.gz
 ! recipe raftfs-job.5 archives | run >/dev/null || fail "a truncated archive is accepted"
 
-here_document() { sed -n "/^\\$ .*$1 <</,/^EOF/p" "$top/man/raftfs-tasks.7" | sed '1d; $d'; }
-mkdir data
-here_document median.py >data/median.py
-{ echo city,amount && yes 07,500 | head -n 30000 && printf '%s\n' 7,1.49 '"Köln, DE",0.40'; } >data/sales.csv
+mkdir sales
+sed -n '/^\$ cat >median.py/,/^EOF/p' "$top/man/raftfs-job.5" | sed '1d; $d' >median.py
+{ echo city,amount && yes 07,500 | head -n 30000 && printf '%s\n' 7,1.49 '"Köln, DE",0.40'; } >sales/a.csv
 printf '%s\n' 07,500.0 7,1.49 '"Köln, DE",0.4' >want
-here_document 'query median' | gives "the median in Python"
+example median | gives "the median in Python"
