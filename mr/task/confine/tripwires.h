@@ -5,6 +5,10 @@
  * A tripwire is a dangling symbolic link in place of that path. The command gets ENOENT, as it would without it, and
  * the kernel sets the link's access time. A path that is only text, such as a pattern of grep, is never looked up.
  *
+ * Not noticed are a mere lstat(2), paths in /tmp, /var/tmp and /dev/shm, directories that are shown
+ * in part, and shared ones such as /home itself. On a network or FUSE file system, a path is
+ * assumed to exist unless the kernel knows better.
+ *
  *   tripwires_choose in the node's root, tripwires_lay in the new one; both with the user's rights
  */
 #pragma once

@@ -7,6 +7,10 @@
  * forks, not at system calls. A process can have only one tracer, so that is done only for limits that
  * the spec sets. For the default of `disk`, the kernel's limit lies so far beyond ours that we find the
  * file before it is truncated.
+ *
+ * Without a tracer, or if a program blocks SIGXFSZ, only a scan of the task's directory finds an
+ * overrun. It misses a file that has no name there or is removed between two scans, and a single
+ * truncate or seek beyond the kernel's limit, which fails and leaves no large file.
  */
 #pragma once
 

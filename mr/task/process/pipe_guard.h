@@ -14,6 +14,10 @@
  *
  * The records of the pipeline that ends the script go straight to the task. Those of others are collected by the shell.
  * It passes on the record of a failure and exits, unless the script tests the pipeline's status.
+ *
+ * A script is not guarded if it names PIPESTATUS, or five of the descriptors 3 to 9. Nor are the
+ * background commands of one that has `kill` and $!. With BusyBox as sh, a pipeline inside a
+ * redirected group can be misjudged.
  */
 #pragma once
 
