@@ -467,7 +467,7 @@ int backup_take(struct ctl *ctl, const struct backup_args *g, const char *to)
                          pipe ? "needs a directory" : "contradicts --trust-base: give one of them");
     if (looks_remote(to) && !g_file_test(to, G_FILE_TEST_IS_DIR))
         return ctl_usage("backup %s: the directory must be on this machine; run the backup on the "
-                         "other one (raftfsctl(8), \"Backups on another machine\"), or begin a "
+                         "other one (raftfs-tasks(7), \"Back up to a remote\"), or begin a "
                          "local name with ./",
                          to);
     if (g->keep) /* no error, for it was none in earlier releases */

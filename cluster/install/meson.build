@@ -21,6 +21,8 @@ configure_file(input: 'raftfs.tmpfiles.in', output: 'raftfs.conf', configuration
   install: true, install_dir: prefix / 'lib/tmpfiles.d')
 install_data('raftfs.sysusers', rename: 'raftfs.conf', install_dir: prefix / 'lib/sysusers.d')
 install_data('alerts.yml', 'grafana.json', install_dir: get_option('datadir') / 'raftfs')
+install_data('kubernetes-claim.yaml', 'kubernetes-pod.yaml', 'kubernetes-provisioner.yaml', 'kubernetes-static.yaml',
+  install_dir: get_option('datadir') / 'raftfs')
 install_data('LICENSE', install_dir: get_option('datadir') / 'doc/raftfs')
 
 # One file completes all programs; bash looks for one by the command's name.

@@ -32,8 +32,8 @@ struct salvage_options {
     unsigned timeout_ms;        /* for each answer */
     const struct key_gap *gaps; /* ascending */
     size_t n_gaps;
-    /* Called after the repair, in the order of paths. The kinds are those of raftfsctl(8): "missing",
-     * "damaged", "incomplete", "attributes", "found". detail is for people. */
+    /* Called after the repair, in the order of paths. raftfs-troubleshooting(7) explains the kinds:
+     * "missing", "damaged", "incomplete", "attributes", "found". detail is for people. */
     void (*report)(void *ctx, const char *kind, const char *path, const char *detail);
     void *ctx;
 };

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# booted_backup.sh - the part of booted.sh that checks raftfs-backup@.timer, with the recipe of the installed raftfsctl(8).
+# booted_backup.sh - the part of booted.sh that checks raftfs-backup@.timer, with the recipe of the installed raftfs-tasks(7).
 
 # shellcheck shell=sh
 backup_unit=raftfs-backup@kv
@@ -8,8 +8,7 @@ backup_property() { systemctl show --value -p "$1" $backup_unit.service; }
 
 backup_timer_set_up() {
     say "the manual's recipe enables the timer, and takes a backup"
-    zcat /usr/share/man/man8/raftfsctl.8.gz | sed -n '/recipe: backup-timer$/,/^\.Ed/p' | grep -v '^\.' >/tmp/recipe ||
-        fail "raftfsctl(8) has no recipe"
+    task backup-timer >/tmp/recipe && [ -s /tmp/recipe ] || fail "raftfs-tasks(7) has no recipe"
     sh -e /tmp/recipe >/tmp/recipe.log 2>&1 || fail "the recipe: $(cat /tmp/recipe.log)"
     systemctl -q is-active $backup_unit.timer || fail "the timer is not active"
     systemctl stop $backup_unit.timer $backup_unit.service || fail "stop"

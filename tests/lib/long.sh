@@ -158,7 +158,7 @@ boot() { # NUMBER...: the shell tests that depend most on the kernel
     build_plain
     files='tests/boot.sh tests/lib/booted* man/raftfs.1'
     once boot:kernel "$files $(shell_files "$@")" env --default-signal=INT,QUIT sh "$top/tests/boot.sh" "$@" &
-    once boot:units "$files man/raftfsctl.8 man/raftfs-tasks.7 tests/unit/mr/base/cgroup.c" sh "$top/tests/boot.sh"
+    once boot:units "$files man/raftfs-tasks.7 tests/unit/mr/base/cgroup.c" sh "$top/tests/boot.sh"
     wait
 }
 

@@ -8,3 +8,6 @@ recipe() { # PAGE NAME
     sed -n "/^\.\\\\\" recipe: $2\$/,/^\.Ed/p" "$top/man/$1" | sed "/^\./d; s/\\\\e/\\\\/g; s|/mnt/kv|$T/mnt|g" | grep . ||
         fail "$1 has no recipe $2" >&2
 }
+
+# Prints an installed manifest for Kubernetes, with $T/mnt for /mnt/kv.
+manifest() { sed "s|/mnt/kv|$T/mnt|g" "$top/cluster/install/kubernetes-$1.yaml"; }

@@ -1,16 +1,16 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: ci. Folders: fs/quota man
-# The scripts in the manual's manifest for Kubernetes, with a container's capabilities: a volume gets the size of its
-# claim, is closed to the host's users, and goes with its files. Without a working mount they fail. Neither Kubernetes
-# nor a pod runs.
+# Tier: ci. Folders: cluster/install fs/quota man
+# The scripts in the manifest of the provisioner for Kubernetes, with a container's capabilities: a volume gets the size
+# of its claim, is closed to the host's users, and goes with its files. Without a working mount they fail. Neither
+# Kubernetes nor a pod runs.
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/recipe.sh"
 [ "$(id -u)" = 0 ] || skip "run as root, as the helper pod does"
 for tool in setpriv setfattr; do command -v $tool >/dev/null || skip "no $tool"; done
 need_fuse
 
-recipe raftfs-tasks.7 kubernetes >manifest
+manifest provisioner >manifest
 for name in setup teardown; do sed -n "/^    $name: |/,/^    [^ ]/s/^      //p" manifest >$name; done
 volume=$(sed -n 's/.*"sharedFileSystemPath": "\(.*\)".*/\1/p' manifest)/pvc-1_default_data
 added=$(sed -n 's/.*capabilities: {add: \[\(.*\)\]}.*/+\L\1/p' manifest)

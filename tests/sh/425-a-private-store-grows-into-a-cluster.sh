@@ -1,13 +1,13 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: cluster/setup
-# The command of raftfsctl(8) turns a private store into a cluster of three nodes, each of which has all files.
+# The command of raftfs-tasks(7) turns a private store into a cluster of three nodes, each of which has all files.
 . "$(dirname "$0")/lib.sh"
+. "$top/tests/lib/recipe.sh"
 need_fuse
 port=$(free_port 3)
 # The example of the manual, with this test's directories and addresses.
-sed -n '/^raftfsctl init .*--from/,/^\.Ed/p' "$top/man/raftfsctl.8" |
-    sed "/^\.Ed/d; s/\\\\e\$/\\\\/; s|/var/lib/raftfs|$T/store|; s|/srv/raftfs|$T/cluster|" |
+recipe raftfs-tasks.7 from-store | sed "s/^\$ //; s|/var/lib/raftfs|$T/store|; s|/srv/raftfs|$T/cluster|" |
     sed "s/10.0.0.1:7001/127.0.0.1:$port/; s/10.0.0.2:7001/127.0.0.1:$((port + 1))/; s/10.0.0.3:7001/127.0.0.1:$((port + 2))/" >grow
 grep -q -- "--from $T/store" grow && ! grep -q '10\.0\.0\.' grow || fail "the manual's command has changed: $(cat grow)"
 grows() { sh grow >grow.log 2>&1; }

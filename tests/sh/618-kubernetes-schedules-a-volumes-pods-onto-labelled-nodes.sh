@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tier: long. Folders: man
-# A real control plane of Kubernetes accepts the manifests of raftfs-tasks(7), binds their claims and schedules their pods.
+# Tier: long. Folders: cluster/install man
+# A real control plane of Kubernetes accepts the installed manifests, binds their claims and schedules their pods.
 # The nodes are only API objects: no kubelet, container or provisioner runs. For the programs, add DIR/bin to PATH after
 #
 #     micromamba create -y -p DIR --override-channels -c conda-forge kubernetes-server kubernetes-client etcd
@@ -47,7 +47,6 @@ END
     wait_for 120 kubectl get serviceaccount default || fail "the controllers do not run"
 }
 
-manual() { recipe raftfs-tasks.7 "$1"; }
 apply() { kubectl apply --validate=strict --warnings-as-errors -f - "$@" >>kubectl.log || fail "kubectl apply"; }
 must() { kubectl "$@" >>kubectl.log || fail "kubectl $*"; }
 field() { kubectl get "$1" -o "jsonpath={$2}"; }
@@ -57,7 +56,7 @@ await() { # OBJECT FIELD REGEX
 }
 pod_create() { # NAME CLAIM [NODE]: the scheduler may choose only that node
     {
-        manual kubernetes-pod | sed "/^metadata/s/app/$1/; /claimName/s/app/$2/"
+        manifest pod | sed "/^metadata/s/app/$1/; /claimName/s/app/$2/"
         [ $# = 2 ] || echo "  nodeSelector: {kubernetes.io/hostname: $3}"
     } | apply
 }
@@ -74,16 +73,16 @@ END
 done
 
 say "the static volume binds to its claim, and not to one that was there first"
-manual kubernetes-claim | sed 's/name: data/name: rival/; s/storageClassName: raftfs/volumeName: raftfs-app/' | apply
-manual kubernetes-static | sed '/values:/q' | apply # only the volume
+manifest claim | sed 's/name: data/name: rival/; s/storageClassName: raftfs/volumeName: raftfs-app/' | apply
+manifest static | sed '/values:/q' | apply # only the volume
 await events '.items[?(@.involvedObject.name=="rival")].message' 'bound to a different claim'
-manual kubernetes-static | apply
+manifest static | apply
 await pvc/app .status.phase Bound
 
 say "its pod waits until a node has the label"
 pod_create first app
 await_kept_off first
-manual kubernetes-label | cut -c 3- | sh -e >>kubectl.log || fail "label the nodes"
+recipe raftfs-tasks.7 kubernetes-label | cut -c 3- | sh -e >>kubectl.log || fail "label the nodes"
 await pod/first .spec.nodeName '^web[12]$'
 
 say "pods share it from each labelled node, and from no other"
@@ -97,11 +96,11 @@ must delete pods --all --force 2>>kubectl.log # no kubelet confirms their end
 must delete pvc app rival --timeout 120s
 await pv/raftfs-app .status.phase Released
 must delete pv raftfs-app --timeout 120s
-manual kubernetes-static | apply
+manifest static | apply
 await pvc/app .status.phase Bound
 
 say "the provisioner's pod is admitted, and its account may create the helper pod"
-manual kubernetes | apply
+manifest provisioner | apply
 has_provisioner() { kubectl -n raftfs get pods -l app=provisioner -o name | grep .; }
 wait_for 60 has_provisioner || fail "the deployment has no pod"
 wait_for 60 kubectl -n raftfs get serviceaccount default || fail "the namespace has no default account"
@@ -112,9 +111,9 @@ kubectl $as_provisioner -n raftfs get configmap provisioner -o 'jsonpath={.data.
     apply $as_provisioner -n raftfs
 
 say "a dynamic claim asks for that provisioner, and binds to a volume like its own"
-manual kubernetes-claim | apply
+manifest claim | apply
 await pvc/data '.metadata.annotations.volume\.kubernetes\.io/storage-provisioner' \
-    "^$(manual kubernetes | sed -n 's/.*--provisioner-name=//p')\$"
+    "^$(manifest provisioner | sed -n 's/.*--provisioner-name=//p')\$"
 apply $as_provisioner <<END
 apiVersion: v1
 kind: PersistentVolume

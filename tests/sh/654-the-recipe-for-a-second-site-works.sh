@@ -1,13 +1,13 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: cluster/backup fs/fuse
-# The script of raftfsctl(8) copies the newest backup to a standby, and its guard keeps it from destroying one.
+# The script of raftfs-tasks(7) copies the newest backup to a standby, and its guard keeps it from destroying one.
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/backup_mount.sh"
 . "$top/tests/lib/recipe.sh"
 [ "$(id -u)" = 0 ] || skip "run as root, as the recipe does"
 
-recipe raftfsctl.8 second-site | sed "s|/mnt/|$T/|g; s|/backup/kv|$T/backups,log=$T/backup-mounts.log|" >mirror.sh
+recipe raftfs-tasks.7 second-site | sed "s|/mnt/|$T/|g; s|/backup/kv|$T/backups,log=$T/backup-mounts.log|" >mirror.sh
 mkdir old standby && mounts="$mounts $T/old"
 mirror_gives() { # STATUS WHEN
     setsid -w sh mirror.sh >mirror.log 2>&1

@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: cluster/backup cluster/install man
-# The recipes of raftfsctl(8) take backups: by the lines of the systemd unit, on another machine, and from cron.
+# The recipes of raftfs-tasks(7) take backups: by the lines of the systemd unit, on another machine, and from cron.
 # health notices that none was taken, and failed runs delete no history. tests/boot.sh has the real systemd.
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/recipe.sh"
@@ -16,7 +16,7 @@ run_unit() {
 }
 systemctl() { [ "$1" != start ] || { ctl health >health-before || :; run_unit; }; }
 follow() { # RECIPE
-    lines=$(recipe raftfsctl.8 "$1" | localize)
+    lines=$(recipe raftfs-tasks.7 "$1" | sed 's/^\$ //' | localize)
     (set -e && eval "$lines") >recipe.log 2>&1
     same $? 0 "the status of the recipe $1"
 }
@@ -34,7 +34,6 @@ same "$(ls)" "" "what was created"
 cd .. || fail "cd"
 
 say "health asks for the first backup, and the unit takes it"
-same "$(recipe raftfs-tasks.7 backup-timer | cut -c 3-)" "$(recipe raftfsctl.8 backup-timer)" "the recipe in raftfs-tasks(7)"
 follow backup-timer
 grep -q "no backup has succeeded" health-before || fail "health before: $(cat health-before)"
 ctl backup status >said && grep -q "^the last backup succeeded" said || fail "the status: $(cat said)"
@@ -63,13 +62,13 @@ same "$(count) $(echo kv/*.settings | wc -w)" "1 1" "backups and their settings"
 
 say "the manual's options encrypt and thin"
 cp cluster/backup-kv.env plain.env && mv kv plain && mkdir kv && raftfsctl backup newkey - >backup.key || fail "prepare"
-recipe raftfsctl.8 backup-options | sed "s|/root|$T|" >>cluster/backup-kv.env
+recipe raftfs-tasks.7 backup-options | sed "s|/root|$T|" >>cluster/backup-kv.env
 run_unit && run_unit || fail "the unit"
 same "$(raftfsctl backup list kv | grep -c ', key ')" 2 "encrypted backups"
 rm -r kv && mv plain kv && mv plain.env cluster/backup-kv.env || fail "clean up"
 
 say "the crontab works with cron's PATH"
-recipe raftfsctl.8 backup-crontab | localize | sed 's/^[0-9* ]*//' >lines
+recipe raftfs-tasks.7 backup-crontab | localize | sed 's/^[0-9* ]*//' >lines
 env -i PATH=/usr/bin:/bin sh -e lines || fail "the crontab"
 same "$(count)" 2 "backups"
 
