@@ -17,6 +17,8 @@ enum join_mode {
 };
 
 /* Checks everything before it changes anything, and can be repeated. Appends lines for the
- * user to `report`, also if it fails. */
+ * user to `report`, also if it fails. The directory must belong to no other cluster, each node's
+ * address must be this machine's and free, and a node that has joined must still have its data.
+ * A key that differs from the bundle's is an error. */
 NODISCARD int join_machine(const struct bundle *b, enum join_mode mode, GString *report,
                            struct errmsg *msg);

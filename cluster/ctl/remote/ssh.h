@@ -6,6 +6,9 @@
  * machine, to which nobody logs in. The calls block, and the script shares our standard error.
  * It has /usr/local in its PATH and the C locale, and must print less than 60 KiB. The calls for one destination share a
  * login (ssh_master.h), unless the user's configuration has a ControlPath. Main thread only.
+ *
+ * Where that configuration sets no timeouts, ours give up on a silent machine, while a slow
+ * transfer may take any time. Only a program named ssh is asked for its settings and given ours.
  */
 #pragma once
 
