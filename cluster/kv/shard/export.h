@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * export.h - what a shard's old owner hands to the new one, piece by piece, while it goes on
- * serving (README.md: a shard that moves).
+ * serving (../README.md, "Moving a shard").
  *
  * The new owner asks with a cursor, logs the piece (STAGE) with the cursor that follows, and asks
  * with that: so any leader of either group goes on where the last one stopped, and any replica that
