@@ -6,7 +6,7 @@
 #include "cluster/base/settings.h"
 #include "cluster/client/snapshots.h"
 #include "cluster/ctl/ctl.h"
-#include "cluster/survey/members.h"
+#include "cluster/survey/leader_query.h"
 #include "cluster/survey/records.h"
 #include "cluster/survey/snapshot_list.h"
 
@@ -81,10 +81,9 @@ static int put_if_absent(struct client *c, const struct kv_record *r, unsigned t
                          struct errmsg *msg)
 {
     const uint64_t deadline_ns = deadline_after(timeout_ms);
-    struct enc e CLEANUP(enc_finish) = {0};
+    const struct msg_record_set m = {.name = r->name, .expect = 0, .value = r->value};
     int err;
-    enc_record_set(&e, &(struct msg_record_set){.name = r->name, .expect = 0, .value = r->value});
-    while ((err = members_tell(c, MSG_record_set, enc_view(&e), deadline_ns, msg)) == -ERR_BUSY &&
+    while ((err = LEADER_TELL(c, deadline_ns, record_set, &m, msg)) == -ERR_BUSY &&
            clock_mono_ns() < deadline_ns)
         g_usleep(RETRY_US);
     return err;

@@ -6,7 +6,7 @@
 #include "cluster/setup/cluster_cert.h"
 #include "cluster/setup/cluster_files.h"
 #include "cluster/survey/each.h"
-#include "cluster/survey/members.h"
+#include "cluster/survey/leader_query.h"
 
 #define TRY_MS   3000
 #define RETRY_US 100000
@@ -61,19 +61,14 @@ void known_certs_add(GArray *all, const struct client_cert *cert)
 static int fetch_page(GArray *all, struct client *c, uint64_t *after, uint64_t deadline_ns,
                       struct errmsg *msg)
 {
-    struct enc e CLEANUP(enc_finish) = {0};
     struct arena a CLEANUP(arena_finish) = {0};
-    struct buf *b CLEANUP(buf_unref) = NULL;
     struct msg_cert_list_reply reply;
     int err;
-    enc_cert_list(&e, &(struct msg_cert_list){*after});
-    while ((err = members_get(c, MSG_cert_list, enc_view(&e), MSG_cert_list_reply, deadline_ns, &b,
-                              msg)) == -ERR_BUSY)
+    while ((err = LEADER_QUERY(c, deadline_ns, cert_list, &(struct msg_cert_list){*after},
+                               cert_list_reply, &a, &reply, msg)) == -ERR_BUSY)
         g_usleep(RETRY_US);
     if (err < 0)
         return err;
-    if (dec_cert_list_reply(buf_bytes(b), &a, &reply) < 0)
-        return errmsg_set(msg, -ERR_INVALID, "unexpected reply from the leader");
     for (uint32_t i = 0; i < reply.n_certs; i++) {
         known_certs_add(all, &reply.certs[i]);
         *after = reply.certs[i].key;
@@ -92,7 +87,6 @@ static int register_files(const GArray *all, struct client *c, uint64_t deadline
 {
     int err = 0;
     for (guint i = 0; i < all->len && err == 0;) {
-        struct enc e CLEANUP(enc_finish) = {0};
         struct arena a CLEANUP(arena_finish) = {0};
         struct client_cert page[CERTS_PAGE];
         struct msg_cert_register m = {.certs = page};
@@ -104,9 +98,8 @@ static int register_files(const GArray *all, struct client *c, uint64_t deadline
                 client_cert_level(&cert) <= client_level(c))
                 page[m.n_certs++] = cert;
         }
-        enc_cert_register(&e, &m);
         if (m.n_certs > 0)
-            err = members_tell(c, MSG_cert_register, enc_view(&e), deadline_ns, msg);
+            err = LEADER_TELL(c, deadline_ns, cert_register, &m, msg);
     }
     return err == -ERR_TOO_BIG
                ? errmsg_set(msg, err, "its list is full; revoke those that are unused")
@@ -153,9 +146,8 @@ int known_certs_try_sync(GArray *all, const struct ctl *ctl, struct errmsg *msg)
 int known_cert_revoke(struct client *c, const struct tls_peer *who, uint64_t deadline_ns,
                       struct errmsg *msg)
 {
-    struct enc e CLEANUP(enc_finish) = {0};
-    enc_cert_revoke(&e, &(struct msg_cert_revoke){.key = who->key, .name = bytes_str(who->name)});
-    const int err = members_tell(c, MSG_cert_revoke, enc_view(&e), deadline_ns, msg);
+    const struct msg_cert_revoke m = {.key = who->key, .name = bytes_str(who->name)};
+    const int err = LEADER_TELL(c, deadline_ns, cert_revoke, &m, msg);
     if (err == 0)
         await_applied(c, deadline_ns, "the revocation",
                       "it accepts the key until it has caught up");

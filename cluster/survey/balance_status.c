@@ -3,7 +3,8 @@
 
 #include <inttypes.h>
 #include "cluster/base/text/key_text.h"
-#include "cluster/survey/members.h"
+#include "cluster/client/query.h"
+#include "cluster/survey/leader_query.h"
 #include "cluster/survey/health/unready.h"
 
 struct balance_status *balance_status_create(const struct msg_capacity_reply *m)
@@ -26,36 +27,25 @@ struct balance_status *balance_status_create(const struct msg_capacity_reply *m)
 
 /* --- asking ----------------------------------------------------------------------------------- */
 
-static struct balance_status *from_body(struct buf *body)
-{
-    CLEANUP(arena_finish) struct arena a = {0};
-    struct msg_capacity_reply m;
-    return dec_capacity_reply(buf_bytes(body), &a, &m) < 0 ? NULL : balance_status_create(&m);
-}
-
 struct balance_status *balance_status_of_node(struct client *c, uint32_t node, unsigned timeout_ms)
 {
-    CLEANUP(enc_finish) struct enc e = {0};
-    CLEANUP(buf_unref) struct buf *body = NULL;
-    unsigned type = 0;
-    enc_capacity(&e, &(struct msg_capacity){0});
-    if (client_ask_node(c, node, MSG_capacity, enc_view(&e), timeout_ms, &type, &body) < 0 ||
-        type != MSG_capacity_reply)
-        return NULL;
-    return from_body(body);
+    CLEANUP(arena_finish) struct arena a = {0};
+    struct msg_capacity_reply reply;
+    const int err = CLIENT_QUERY(c, node, timeout_ms, capacity, &(struct msg_capacity){0},
+                                 capacity_reply, &a, &reply, NULL);
+    return err < 0 ? NULL : balance_status_create(&reply);
 }
 
 int balance_status_ask(struct client *c, bool hurry, uint64_t deadline_ns,
                        struct balance_status **s, struct errmsg *msg)
 {
-    CLEANUP(enc_finish) struct enc e = {0};
-    CLEANUP(buf_unref) struct buf *body = NULL;
-    enc_capacity(&e, &(struct msg_capacity){.hurry = hurry});
-    int err =
-        members_get(c, MSG_capacity, enc_view(&e), MSG_capacity_reply, deadline_ns, &body, msg);
+    CLEANUP(arena_finish) struct arena a = {0};
+    struct msg_capacity_reply reply;
+    const int err = LEADER_QUERY(c, deadline_ns, capacity, &(struct msg_capacity){.hurry = hurry},
+                                 capacity_reply, &a, &reply, msg);
     if (err < 0)
         return err;
-    struct balance_status *next = from_body(body);
+    struct balance_status *next = balance_status_create(&reply);
     if (!next)
         return errmsg_set(msg, -ERR_INVALID, "the leader's list of disks cannot be read");
     g_free(*s);

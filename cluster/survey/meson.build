@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 survey_lib = static_library('survey',
-  'answers.c', 'balance_status.c', 'delegation_list.c', 'detours.c', 'each.c', 'members.c', 'older_mounts.c',
-  'owners.c', 'places.c', 'records.c', 'refused_programs.c', 'session_list.c', 'setting_list.c', 'snapshot_list.c', 'status_groups.c',
+  'answers.c', 'balance_status.c', 'delegation_list.c', 'detours.c', 'each.c', 'leader_query.c', 'members.c',
+  'older_mounts.c', 'owners.c', 'places.c', 'records.c', 'refused_programs.c', 'session_list.c', 'setting_list.c', 'snapshot_list.c', 'status_groups.c',
   'status_level.c', 'status_replicas.c', 'survey.c', 'survey_json.c', 'survey_text.c', 'zone_list.c',
   'health/age.c', 'health/health.c', 'health/health_backup.c', 'health/health_balance.c',
   'health/health_certs.c', 'health/health_delegation.c', 'health/health_evicted.c', 'health/health_heal.c', 'health/health_jobs.c',

@@ -3,6 +3,7 @@
 
 #include "cluster/base/clock.h"
 #include "cluster/client/query.h"
+#include "cluster/survey/leader_query.h"
 #include "cluster/survey/members.h"
 
 #define ASK_MS   3000
@@ -40,11 +41,9 @@ const struct kv_record *record_list_find(const struct msg_record_list_reply *lis
 int record_put(struct client *c, const char *name, struct bytes value, uint64_t deadline_ns,
                struct errmsg *msg)
 {
-    struct enc e CLEANUP(enc_finish) = {0};
     const struct msg_record_set m = {.name = bytes_str(name), .expect = RECORD_ANY, .value = value};
-    enc_record_set(&e, &m);
     for (;; g_usleep(RETRY_US)) {
-        int err = members_tell(c, MSG_record_set, enc_view(&e), deadline_ns, msg);
+        int err = LEADER_TELL(c, deadline_ns, record_set, &m, msg);
         if (err != -ERR_BUSY || clock_mono_ns() >= deadline_ns)
             return err;
     }

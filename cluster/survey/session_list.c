@@ -6,35 +6,27 @@
 #include "cluster/base/text/key_text.h"
 #include "cluster/client/query.h"
 #include "cluster/survey/each.h"
-#include "cluster/survey/members.h"
+#include "cluster/survey/leader_query.h"
 
 #define SECONDS_TEXT 19   /* of a time, "2026-11-22T07:47:15" */
 #define MOUNTS_MS    2000 /* a node that hangs has been waited for once already */
 
 static int list(struct client *c, uint64_t deadline_ns, struct session_list *s, struct errmsg *msg)
 {
-    struct enc e CLEANUP(enc_finish) = {0};
-    const struct msg_session_list m = {0};
     struct msg_session_reply reply;
-    struct buf *b = NULL;
-    enc_session_list(&e, &m);
-    int err =
-        members_get(c, MSG_session_list, enc_view(&e), MSG_session_reply, deadline_ns, &b, msg);
-    if (err == 0 && dec_session_reply(buf_bytes(b), &s->arena, &reply) < 0)
-        err = errmsg_set(msg, -ERR_INVALID,
-                         "unexpected reply from the leader to a request for the sessions");
-    if (err == 0) {
-        s->n = reply.n_live;
-        s->all = arena_array(&s->arena, s->n + 1, sizeof(*s->all));
-    }
+    const int err = LEADER_QUERY(c, deadline_ns, session_list, &(struct msg_session_list){0},
+                                 session_reply, &s->arena, &reply, msg);
+    if (err < 0)
+        return err;
+    s->n = reply.n_live;
+    s->all = arena_array(&s->arena, s->n + 1, sizeof(*s->all));
     for (size_t i = 0; i < s->n; i++)
         s->all[i] = (struct session_seen){
             .id = reply.live[i].value,
             .name = printable_text(&s->arena, reply.live[i].name),
             .from = "",
         };
-    buf_unref(b);
-    return err;
+    return 0;
 }
 
 /* What one node knows: the leader of group 0 where they are, each leader who listens to its group. */
@@ -142,17 +134,12 @@ int session_list_ask(struct client *c, unsigned timeout_ms, struct session_list 
 int session_list_ask_timed_out(struct client *c, unsigned timeout_ms, struct session_list *s,
                                struct errmsg *msg)
 {
-    struct enc e CLEANUP(enc_finish) = {0};
-    struct buf *b CLEANUP(buf_unref) = NULL;
+    const struct msg_timed_out_list m = {0};
     struct msg_timed_out_list_reply reply;
-    enc_timed_out_list(&e, &(struct msg_timed_out_list){0});
-    int err = members_get(c, MSG_timed_out_list, enc_view(&e), MSG_timed_out_list_reply,
-                          clock_deadline(timeout_ms), &b, msg);
-    if (err)
+    const int err = LEADER_QUERY(c, clock_deadline(timeout_ms), timed_out_list, &m,
+                                 timed_out_list_reply, &s->arena, &reply, msg);
+    if (err < 0)
         return err;
-    if (dec_timed_out_list_reply(buf_bytes(b), &s->arena, &reply) < 0)
-        return errmsg_set(msg, -ERR_INVALID,
-                          "unexpected reply from the leader to a request for the sessions");
     s->n_timed_out = reply.n_all;
     s->timed_out = arena_array(&s->arena, s->n_timed_out + 1, sizeof(*s->timed_out));
     for (size_t i = 0; i < s->n_timed_out; i++)

@@ -6,7 +6,7 @@
 #include "cluster/survey/answers.h"
 #include "cluster/ctl/placement/change.h"
 #include "cluster/ctl/placement/config_text.h"
-#include "cluster/survey/members.h"
+#include "cluster/survey/leader_query.h"
 #include "cluster/ctl/placement/manual_mode.h"
 #include "cluster/ctl/meter.h"
 #include "cluster/survey/owners.h"
@@ -172,10 +172,8 @@ static bool is_made(struct change *x)
 
 static int change_ask(struct change *x, const struct msg_config_change *m)
 {
-    struct enc e CLEANUP(enc_finish) = {0};
     struct errmsg msg = {""};
-    enc_config_change(&e, m);
-    int err = members_tell(x->client, MSG_config_change, enc_view(&e), deadline(x), &msg);
+    int err = LEADER_TELL(x->client, deadline(x), config_change, m, &msg);
     if (err == 0 || ((err == -ERR_CONFIG_NUM || err == -ERR_MOVING) && is_made(x)))
         return CTL_OK;
     return failed(x, err, &msg);

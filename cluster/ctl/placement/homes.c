@@ -6,6 +6,7 @@
 #include "cluster/base/clock.h"
 #include "cluster/ctl/ctl.h"
 #include "cluster/survey/balance_status.h"
+#include "cluster/survey/leader_query.h"
 #include "cluster/survey/owners.h"
 #include "cluster/survey/places.h"
 #include "cluster/survey/records.h"
@@ -121,13 +122,11 @@ uint64_t homes_bytes_received(const struct answers *a)
 
 int homes_ask(struct client *c, const struct capacity_group *to, struct errmsg *msg)
 {
-    struct enc e CLEANUP(enc_finish) = {0};
     struct group_member nodes[VOTERS_MAX];
     const struct msg_group_home m = {.gid = to->gid, .n_members = to->home.n, .members = nodes};
     for (unsigned i = 0; i < to->home.n; i++)
         nodes[i].node = to->home.ids[i];
-    enc_group_home(&e, &m);
-    return members_tell(c, MSG_group_home, enc_view(&e), clock_deadline(TELL_MS), msg);
+    return LEADER_TELL(c, clock_deadline(TELL_MS), group_home, &m, msg);
 }
 
 void homes_hint(struct client *c, uint64_t deadline_ns)

@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 #include "cluster/base/clock.h"
+#include "cluster/survey/leader_query.h"
 #include "cluster/survey/members.h"
 #include "cluster/survey/records.h"
 
@@ -48,14 +49,12 @@ bool claim_has_build(const struct claim *claim, const char *build)
 static int replace(struct client *c, const struct claim *seen, const struct claim *next,
                    struct errmsg *msg)
 {
-    struct enc e CLEANUP(enc_finish) = {0};
     g_autofree char *value = next ? g_strdup_printf("%" PRIx64 " %u %s %" PRIu64, next->owner,
                                                     next->node, next->builds, seen->index)
                                   : g_strdup("");
     const struct msg_record_set m = {
         .name = bytes_str(ROLL_RECORD), .expect = seen->index, .value = bytes_str(value)};
-    enc_record_set(&e, &m);
-    return members_tell(c, MSG_record_set, enc_view(&e), clock_deadline(TIMEOUT_MS), msg);
+    return LEADER_TELL(c, clock_deadline(TIMEOUT_MS), record_set, &m, msg);
 }
 
 static bool pause_for_retry(int err, uint64_t deadline_ns)

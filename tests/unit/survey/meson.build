@@ -10,3 +10,8 @@ test('survey_refused_programs',
     link_args: '-Wl,--wrap=client_query',
     implicit_include_directories: false, dependencies: [survey_dep, t_dep]),
   suite: 'unit')
+test('survey_leader_query',
+  executable('survey_leader_query', 'leader_query.c',
+    link_args: '-Wl,--wrap=members_get',
+    implicit_include_directories: false, dependencies: [survey_dep, t_dep]),
+  suite: 'unit')
