@@ -4,6 +4,7 @@
 #include "cluster/base/clock.h"
 #include "cluster/base/periodic.h"
 #include "cluster/base/text/refusal.h"
+#include "cluster/client/await.h"
 #include "cluster/client/query.h"
 
 #define PROBE_MS      10000
@@ -241,7 +242,7 @@ static bool is_worth_waiting(struct moment *m, unsigned place, int err)
 static int read_piece(struct moment *m, const struct msg_moment_read *read, struct arena *a,
                       struct piece *ret, struct errmsg *msg)
 {
-    uint64_t until = clock_mono_ms() + READ_LIMIT_MS;
+    const uint64_t deadline_ns = clock_deadline(READ_LIMIT_MS);
     for (;;) {
         unsigned places[NODES_MAX], n = sources(m, read->shard, places);
         int err = n > 0 ? -ERR_UNREACHABLE : nobody_has_it(m, read->shard, msg);
@@ -262,14 +263,13 @@ static int read_piece(struct moment *m, const struct msg_moment_read *read, stru
             if (err == -ERR_NOT_FOUND || err == -ERR_NO_SPACE)
                 forget_source(m, read->shard, places[i], err);
         }
-        const bool is_over = n == 0 || clock_mono_ms() >= until;
-        if (loss.lost.key.n > 0 && (!any_busy || is_over)) {
-            *ret = loss;
-            return 0;
-        }
-        if (is_over)
+        const bool is_lost = loss.lost.key.n > 0;
+        if (n > 0 && (!is_lost || any_busy) && await_again(deadline_ns, PAUSE_US))
+            continue;
+        if (!is_lost)
             return err;
-        g_usleep(PAUSE_US);
+        *ret = loss;
+        return 0;
     }
 }
 

@@ -1,19 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/backup/restore.h"
 
-#include <poll.h>
 #include <string.h>
 #include "cluster/backup/copy_queue.h"
 #include "cluster/backup/pace.h"
 #include "cluster/base/codec.h"
 #include "cluster/base/proto/restoring.h"
+#include "cluster/client/await.h"
 
 #define TXNS        8 /* under way at a time: enough for a disk, and little memory */
 #define TXN_BYTES   KIB(768)
 #define NOTE_NS     UINT64_C(2000000000) /* between two notes of how far it is */
 #define TELL_NS     UINT64_C(200000000)
 #define SESSION_S   (SESSION_TIMEOUT_MS / 1000 + 10)
-#define POLL_MS     200
+#define POLL_US     200000
 #define GIVE_UP_MS  1
 #define DELETE_STEP 1024
 
@@ -160,11 +160,10 @@ static int outlive(struct restore *r, uint64_t session, struct errmsg *msg)
     bool alive = true;
     int err;
     while ((err = is_alive(r, session, &alive, msg)) == 0 && alive) {
-        if (clock_mono_ns() > until)
-            return errmsg_set(msg, -ERR_LOCKED, "another restore is filling this cluster");
         r->p->waits = true;
         tell(r, false);
-        (void)poll(NULL, 0, POLL_MS);
+        if (!await_again(until, POLL_US))
+            return errmsg_set(msg, -ERR_LOCKED, "another restore is filling this cluster");
     }
     r->p->waits = false;
     return err;
@@ -477,16 +476,15 @@ static int check_fits(struct client *c, const struct backup_head *h,
     /* No program may meet rows that are too new for it. A new cluster is at the newest level after
      * some seconds. */
     while (client_level(c) < h->level) {
-        if (clock_mono_ns() > until)
+        int err = client_probe(c, o->timeout_ms, msg);
+        if (err < 0)
+            return err;
+        if (client_level(c) < h->level && !await_again(until, POLL_US))
             return errmsg_set(
                 msg, -ERR_FORMAT,
                 "the cluster's feature level is %u, the backup needs %u; raftfsctl upgrade shows "
                 "what keeps it from rising",
                 client_level(c), h->level);
-        int err = client_probe(c, o->timeout_ms, msg);
-        if (err < 0)
-            return err;
-        (void)poll(NULL, 0, POLL_MS);
     }
     return 0;
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/settings.h"
+#include "cluster/client/await.h"
 #include "cluster/client/snapshots.h"
 #include "cluster/ctl/ctl.h"
 #include "cluster/survey/leader_query.h"
@@ -11,11 +12,6 @@
 #include "cluster/survey/snapshot_list.h"
 
 #define RETRY_US 100000
-
-static uint64_t deadline_after(unsigned ms)
-{
-    return clock_mono_ns() + ms * UINT64_C(1000000);
-}
 
 static bool is_schedule(const struct kv_record *r)
 {
@@ -36,7 +32,7 @@ int backup_settings_fetch(struct client *c, unsigned timeout_ms, struct arena *a
     struct msg_record_list_reply all = {0};
     int err = snapshots_list(c, timeout_ms, NULL, unused, msg);
     if (err == 0)
-        err = record_list_ask_leader(c, deadline_after(timeout_ms), a, &all, msg);
+        err = record_list_ask_leader(c, clock_deadline(timeout_ms), a, &all, msg);
     if (err < 0)
         return err;
     *ret = (struct saved_settings){.records = all.records};
@@ -80,12 +76,12 @@ static bool is_due(const struct kv_record *r, enum restore_phase phase)
 static int put_if_absent(struct client *c, const struct kv_record *r, unsigned timeout_ms,
                          struct errmsg *msg)
 {
-    const uint64_t deadline_ns = deadline_after(timeout_ms);
+    const uint64_t deadline_ns = clock_deadline(timeout_ms);
     const struct msg_record_set m = {.name = r->name, .expect = 0, .value = r->value};
     int err;
-    while ((err = LEADER_TELL(c, deadline_ns, record_set, &m, msg)) == -ERR_BUSY &&
-           clock_mono_ns() < deadline_ns)
-        g_usleep(RETRY_US);
+    do
+        err = LEADER_TELL(c, deadline_ns, record_set, &m, msg);
+    while (err == -ERR_BUSY && await_again(deadline_ns, RETRY_US));
     return err;
 }
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/net/tls.h"
+#include "cluster/client/await.h"
 #include "cluster/ctl/ctl_survey.h"
 #include "cluster/ctl/refused_guests.h"
 #include "cluster/ctl/roll/claim.h"
@@ -178,14 +179,14 @@ static void look(struct drain *d)
 static int await_others(struct drain *d)
 {
     const char *but = d->marked ? "it is drained, but must not be stopped: " : "";
-    for (;; g_usleep(RETRY_US)) {
+    for (;;) {
         look(d);
         bool safe = d->outlook == OUTLOOK_SAFE || d->force;
         if (safe && !(d->marked && d->leads))
             return CTL_OK;
         if (!safe && d->outlook == OUTLOOK_BLOCKED)
             return ctl_error("node drain n%u: %s%s", d->node, but, d->why.text);
-        if (clock_mono_ns() < d->deadline_ns)
+        if (await_again(d->deadline_ns, RETRY_US))
             continue;
         if (safe)
             return ctl_error("node drain n%u: it is drained, but still leads groups whose other "
@@ -200,7 +201,7 @@ static int await_others(struct drain *d)
 
 static int mark(struct drain *d)
 {
-    for (;; g_usleep(RETRY_US)) {
+    for (;;) {
         struct errmsg msg = {""};
         /* The wait before may have used up the time. */
         uint64_t until_ns = MAX(d->deadline_ns, clock_mono_ns() + ASK_MS * UINT64_C(1000000));
@@ -208,7 +209,7 @@ static int mark(struct drain *d)
         d->marked = err == 0;
         if (err == 0)
             return CTL_OK;
-        if (err != -ERR_BUSY || clock_mono_ns() >= d->deadline_ns)
+        if (err != -ERR_BUSY || !await_again(d->deadline_ns, RETRY_US))
             return ctl_error("node drain n%u: %s", d->node, msg.text[0] ? msg.text : err_text(err));
     }
 }
@@ -232,11 +233,11 @@ bool drain_is_down(struct client *c, uint32_t node)
 /* Returns how many guests the node still serves at that time, or an error if it runs but does not say. */
 static int await_guests(const struct drain *d, uint64_t until_ns)
 {
-    for (;; g_usleep(RETRY_US)) {
+    for (;;) {
         const int guests = session_list_guests(d->client, d->node, ASK_MS);
         if (guests == 0 || (guests < 0 && drain_is_down(d->client, d->node)))
             return 0;
-        if (clock_mono_ns() >= until_ns)
+        if (!await_again(until_ns, RETRY_US))
             return guests;
     }
 }

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/search.h"
+#include "cluster/client/await.h"
 #include "cluster/ctl/cert_name.h"
 #include "cluster/setup/machine_key.h"
 #include "cluster/survey/records.h"
@@ -137,18 +138,17 @@ static void ask_mounts(struct lockout *l)
 {
     const uint64_t end_ns = clock_deadline(SESSION_KEEPALIVE_MS + 1000);
     struct errmsg msg;
-    for (;; g_usleep(RETRY_US)) {
+    bool is_complete;
+    int err;
+    do {
         session_list_finish(&l->sessions);
-        const int err = session_list_ask(l->cmd->client, ASK_MS, &l->sessions, &msg);
-        bool is_complete = err == 0;
+        err = session_list_ask(l->cmd->client, ASK_MS, &l->sessions, &msg);
+        is_complete = err == 0;
         for (size_t i = 0; i < l->sessions.n; i++)
             is_complete &= !is_unheard(&l->sessions.all[i]);
-        if (is_complete || clock_mono_ns() >= end_ns) {
-            if (err < 0)
-                (void)ctl_error("warning: the mounts cannot be named: %s", msg.text);
-            return;
-        }
-    }
+    } while (!is_complete && await_again(end_ns, RETRY_US));
+    if (err < 0)
+        (void)ctl_error("warning: the mounts cannot be named: %s", msg.text);
 }
 
 /* One indented line for each mount with this certificate. */
@@ -270,10 +270,8 @@ int lockout_run(struct lockout *l)
         return CTL_OK;
     int err = look(l, &msg);
     const uint64_t end_ns = clock_deadline(REPORT_MS);
-    while (err == 0 && silent_neighbour(l) && clock_mono_ns() < end_ns) {
-        g_usleep(RETRY_US);
+    while (err == 0 && silent_neighbour(l) && await_again(end_ns, RETRY_US))
         err = look(l, &msg);
-    }
     for (guint i = 0; i < l->certs->len && err == 0; i++)
         if (is_leavers_own(l, KNOWN_CERT(l->certs, i)))
             err = revoke_unless_used(l, KNOWN_CERT(l->certs, i), &msg);

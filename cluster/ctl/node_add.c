@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* raftfsctl node add: writes the files of new nodes, makes them learners, and waits until they can vote. */
+#include "cluster/client/await.h"
 #include "cluster/ctl/node_cmd.h"
 
 #include <stdio.h>
-#include "cluster/base/clock.h"
 #include "cluster/ctl/newcomer.h"
 #include "cluster/setup/cluster_add.h"
 #include "cluster/setup/machine_key.h"
@@ -169,11 +169,10 @@ static int await_learner(struct node_cmd *c, const struct cluster_init_node *nod
             c->full = true;
             return CTL_OK;
         }
-        if (clock_mono_ns() >= c->deadline_ns)
+        if (!await_again(c->deadline_ns, RETRY_US))
             return ctl_error("node add n%u: not finished within %u s: it has not caught up; is its "
                              "raftfsd running? Run the same command again to continue",
                              node->id, c->ctl->timeout_s);
-        g_usleep(RETRY_US);
     }
     c->full = false;
     int status = node_change(c, MEMBER_PROMOTE, node, "add");

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/survey/records.h"
 
-#include "cluster/base/clock.h"
+#include "cluster/client/await.h"
 #include "cluster/client/query.h"
 #include "cluster/survey/leader_query.h"
 #include "cluster/survey/members.h"
@@ -19,15 +19,15 @@ int record_list_ask(struct client *c, uint32_t node, unsigned timeout_ms, struct
 int record_list_ask_leader(struct client *c, uint64_t deadline_ns, struct arena *a,
                            struct msg_record_list_reply *ret, struct errmsg *msg)
 {
-    for (;; g_usleep(RETRY_US)) {
+    int err;
+    do {
         struct members m CLEANUP(members_finish) = {0};
-        int err = members_ask(c, deadline_ns, &m, msg);
+        err = members_ask(c, deadline_ns, &m, msg);
         if (err < 0)
             return err;
         err = record_list_ask(c, m.reply.leader, ASK_MS, a, ret, msg);
-        if (err == 0 || err == -ERR_DENIED || clock_mono_ns() >= deadline_ns)
-            return err;
-    }
+    } while (err < 0 && err != -ERR_DENIED && await_again(deadline_ns, RETRY_US));
+    return err;
 }
 
 const struct kv_record *record_list_find(const struct msg_record_list_reply *list, const char *name)
@@ -42,9 +42,9 @@ int record_put(struct client *c, const char *name, struct bytes value, uint64_t 
                struct errmsg *msg)
 {
     const struct msg_record_set m = {.name = bytes_str(name), .expect = RECORD_ANY, .value = value};
-    for (;; g_usleep(RETRY_US)) {
-        int err = LEADER_TELL(c, deadline_ns, record_set, &m, msg);
-        if (err != -ERR_BUSY || clock_mono_ns() >= deadline_ns)
-            return err;
-    }
+    int err;
+    do
+        err = LEADER_TELL(c, deadline_ns, record_set, &m, msg);
+    while (err == -ERR_BUSY && await_again(deadline_ns, RETRY_US));
+    return err;
 }

@@ -7,6 +7,7 @@
 #include "cluster/base/level.h"
 #include "cluster/base/proto/restoring.h"
 #include "cluster/base/net/tls.h"
+#include "cluster/client/await.h"
 #include "cluster/client/query.h"
 #include "cluster/survey/places.h"
 #include "cluster/survey/records.h"
@@ -205,10 +206,9 @@ void survey_take(struct client *c, unsigned timeout_ms, struct survey *ret)
         (void)!client_learn_nodes(c, best_node(ret)->answer->node, NULL);
         survey_finish(ret);
     }
-    uint64_t until_ns = clock_mono_ns() + SETTLE_MS * UINT64_C(1000000);
-    while (clock_mono_ns() < until_ns && is_in_transition(ret)) {
+    uint64_t until_ns = clock_deadline(SETTLE_MS);
+    while (is_in_transition(ret) && await_again(until_ns, SETTLE_PAUSE_US)) {
         survey_finish(ret);
-        g_usleep(SETTLE_PAUSE_US);
         (void)survey_once(c, timeout_ms, ret);
     }
     ret->n_conf = n_conf;

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 #include "cluster/base/clock.h"
+#include "cluster/client/await.h"
 #include "cluster/survey/answers.h"
 #include "cluster/ctl/placement/change.h"
 #include "cluster/ctl/placement/config_text.h"
@@ -120,11 +121,9 @@ static unsigned coming(const struct msg_config_reply *c, const struct msg_config
 static int check_givers(struct change *x)
 {
     uint64_t until_ns = clock_mono_ns() + LED_NS;
-    look_at_groups(x, see_givers);
-    while (x->n_dead > 0 && clock_mono_ns() < until_ns) {
-        g_usleep(POLL_US);
+    do
         look_at_groups(x, see_givers);
-    }
+    while (x->n_dead > 0 && await_again(until_ns, POLL_US));
     if (x->n_dead == 0)
         return CTL_OK;
     return ctl_error("%s: group %" PRIu32 " would have to give %u shard%s away and has no leader: "
@@ -233,9 +232,8 @@ static int change_wait(struct change *x)
         meter_show(&x->meter, p);
         if (p->arrived == p->moving)
             break;
-        if (clock_mono_ns() >= deadline_ns)
+        if (!await_again(deadline_ns, POLL_US))
             return stuck(x, "no progress within the timeout (see raftfsctl status)");
-        g_usleep(POLL_US);
     }
     meter_end(&x->meter);
     if (!x->o->json)
@@ -278,11 +276,10 @@ static int change_wait_kept(struct change *x, const struct msg_config_change *m)
             return ctl_error(
                 "%s: all shards have arrived meanwhile: run the command again to move them",
                 x->what);
-        if (clock_mono_ns() >= deadline_ns)
+        if (!await_again(deadline_ns, POLL_US))
             return ctl_error("%s: not all shards can be taken back: one that was handed over "
                              "already waits for its new group (raftfsctl config shows which)",
                              x->what);
-        g_usleep(POLL_US);
     }
     if (!x->o->json) {
         printf("configuration %" PRIu64 "\n", x->latest.reply.num);

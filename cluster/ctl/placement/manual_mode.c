@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/text/key_text.h"
+#include "cluster/client/await.h"
 #include "cluster/ctl/placement/homes.h"
 #include "cluster/ctl/placement/rebalance.h"
 #include "cluster/survey/records.h"
@@ -23,11 +24,11 @@ int manual_mode_enter(struct ctl *ctl, struct client *c, const char *what, bool 
         (void)ctl_error("%s: placement is manual from now on, so that this is not undone; "
                         "`raftfsctl balance auto` switches back",
                         what);
-    for (; err == 0; g_usleep(POLL_US)) {
+    while (err == 0) {
         err = balance_status_ask(c, false, clock_deadline(ctl->timeout_s * 1000), &s, &msg);
         if (err == 0 && !s->owns_config)
             return CTL_OK;
-        if (err == 0 && clock_mono_ns() >= deadline_ns)
+        if (err == 0 && !await_again(deadline_ns, POLL_US))
             err = errmsg_set(&msg, -ERR_TIMEOUT,
                              "automatic moves are still being cancelled (see raftfsctl status); "
                              "repeat the command later");

@@ -4,13 +4,14 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include "cluster/base/clock.h"
+#include "cluster/client/await.h"
 #include "cluster/survey/answers.h"
 #include "cluster/ctl/placement/config_text.h"
 #include "cluster/ctl/placement/homes.h"
-#include "cluster/ctl/placement/moves_await.h"
 #include "cluster/ctl/meter.h"
 
 #define ANSWER_MS 1000
+#define LOOK_US   200000
 
 struct rebalance {
     struct ctl *ctl;
@@ -227,15 +228,15 @@ static int rebalance_look(void *arg, bool last_chance, struct errmsg *msg)
     if (err < 0)
         return err;
     if (moves_left(b) == 0 || (b->o->no_wait && count_moves(b, REHOME_PLANNED, NULL) == 0))
-        return MOVES_DONE;
+        return AWAIT_DONE;
     see_replicas(b);
-    return b->progress.pulse != pulse ? MOVES_ADVANCED : MOVES_STALLED;
+    return b->progress.pulse != pulse ? AWAIT_ADVANCED : AWAIT_STALLED;
 }
 
 static int rebalance_wait(struct rebalance *b, struct errmsg *msg)
 {
-    const int state = moves_await(rebalance_look, b, rebalance_patience_s(b->ctl), msg);
-    if (state != MOVES_STALLED)
+    const int state = await(rebalance_look, b, rebalance_patience_s(b->ctl), LOOK_US, msg);
+    if (state != AWAIT_STALLED)
         return state;
     const unsigned left = moves_left(b);
     return errmsg_set(msg, -ERR_TIMEOUT,

@@ -5,9 +5,9 @@
 #include <stdio.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/text/key_text.h"
+#include "cluster/client/await.h"
 #include "cluster/ctl/placement/config_text.h"
 #include "cluster/ctl/placement/homes.h"
-#include "cluster/ctl/placement/moves_await.h"
 #include "cluster/ctl/placement/progress.h"
 #include "cluster/ctl/placement/rebalance.h"
 #include "cluster/survey/balance_status.h"
@@ -15,6 +15,7 @@
 
 #define ANSWER_MS 1000
 #define LINE_MS   5000
+#define LOOK_US   200000
 
 struct run {
     struct ctl *ctl;
@@ -232,7 +233,7 @@ static int look_at_planner(void *arg, bool last_chance, struct errmsg *msg)
     if (err < 0)
         return err;
     if (w->condition(r))
-        return MOVES_DONE;
+        return AWAIT_DONE;
     if (!r->status->automatic)
         return errmsg_set(msg, -ERR_FAILED, "another command has made placement manual");
     w->pulse = look_at_moves(r, g_string_truncate(w->activity, 0));
@@ -241,15 +242,15 @@ static int look_at_planner(void *arg, bool last_chance, struct errmsg *msg)
         (void)fflush(stdout);
         w->line_ns = clock_deadline(LINE_MS);
     }
-    return w->pulse != before ? MOVES_ADVANCED : MOVES_STALLED;
+    return w->pulse != before ? AWAIT_ADVANCED : AWAIT_STALLED;
 }
 
-static int await(struct run *r, bool (*condition)(const struct run *r), bool hurry)
+static int await_planner(struct run *r, bool (*condition)(const struct run *r), bool hurry)
 {
     g_autoptr(GString) activity = g_string_new(NULL);
     struct wait w = {r, condition, hurry, .line_ns = clock_deadline(LINE_MS), .activity = activity};
-    const int state = moves_await(look_at_planner, &w, rebalance_patience_s(r->ctl), &r->msg);
-    if (state != MOVES_STALLED)
+    const int state = await(look_at_planner, &w, rebalance_patience_s(r->ctl), LOOK_US, &r->msg);
+    if (state != AWAIT_STALLED)
         return state;
     return errmsg_set(&r->msg, -ERR_TIMEOUT,
                       "no progress for %u s (%s); it continues in the background",
@@ -259,13 +260,13 @@ static int await(struct run *r, bool (*condition)(const struct run *r), bool hur
 static int run_planner(struct run *r, struct json *j)
 {
     CLEANUP(owners_finish) struct owners unused = {0};
-    int err = r->o->dry_run || r->o->no_wait ? 0 : await(r, has_no_other_moves, false);
+    int err = r->o->dry_run || r->o->no_wait ? 0 : await_planner(r, has_no_other_moves, false);
     /* This is refused as in manual mode: while shards move that are not the planner's. */
     if (err == 0)
         err = owners_preview(r->client, &(struct msg_config_change){.op = CONFIG_REBALANCE},
                              deadline(r), &unused, &r->msg);
     if (err == 0)
-        err = await(r, has_plan, false);
+        err = await_planner(r, has_plan, false);
     if (err < 0)
         return err;
     r->before = r->status->now;
@@ -279,7 +280,7 @@ static int run_planner(struct run *r, struct json *j)
         tell_outcome(r, REHOME_PLANNED, j);
         return 0;
     }
-    err = r->o->no_wait ? ask(r, true) : await(r, is_done, true);
+    err = r->o->no_wait ? ask(r, true) : await_planner(r, is_done, true);
     tell_outcome(r, err < 0 || r->o->no_wait ? REHOME_MOVES : REHOME_MOVED, j);
     return err;
 }

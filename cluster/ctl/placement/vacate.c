@@ -6,12 +6,13 @@
 #include "cluster/base/search.h"
 #include "cluster/base/text/key_text.h"
 #include "cluster/ctl/placement/vacate.h"
+#include "cluster/client/await.h"
 #include "cluster/ctl/placement/homes.h"
-#include "cluster/ctl/placement/moves_await.h"
 #include "cluster/survey/records.h"
 
 #define ASK_MS  1000
 #define TELL_MS 10000
+#define LOOK_US 200000
 
 struct vacate {
     struct client *client;
@@ -282,10 +283,10 @@ static int vacate_step(void *arg, bool last_chance, struct errmsg *msg)
         return err;
     const unsigned left = count_left(d);
     if (left == 0)
-        return MOVES_DONE;
+        return AWAIT_DONE;
     err = send_all_away(d, msg);
     if (err == -ERR_CONFIG && !last_chance && is_catching_up(d))
-        return MOVES_STALLED;
+        return AWAIT_STALLED;
     if (err < 0)
         return err;
     const bool fewer = left < d->least;
@@ -296,13 +297,13 @@ static int vacate_step(void *arg, bool last_chance, struct errmsg *msg)
         (void)is_copying(d);
         d->least = left;
     }
-    return fewer || (last_chance && is_copying(d)) ? MOVES_ADVANCED : MOVES_STALLED;
+    return fewer || (last_chance && is_copying(d)) ? AWAIT_ADVANCED : AWAIT_STALLED;
 }
 
 static int vacate_all(struct vacate *d, unsigned timeout_s, struct errmsg *msg)
 {
-    const int state = moves_await(vacate_step, d, timeout_s, msg);
-    if (state != MOVES_STALLED)
+    const int state = await(vacate_step, d, timeout_s, LOOK_US, msg);
+    if (state != AWAIT_STALLED)
         return state < 0 ? state : d->least == UINT32_MAX;
     const unsigned left = count_left(d);
     return errmsg_set(msg, -ERR_TIMEOUT,

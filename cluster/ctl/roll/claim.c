@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 #include "cluster/base/clock.h"
+#include "cluster/client/await.h"
 #include "cluster/survey/leader_query.h"
 #include "cluster/survey/members.h"
 #include "cluster/survey/records.h"
@@ -57,12 +58,9 @@ static int replace(struct client *c, const struct claim *seen, const struct clai
     return LEADER_TELL(c, clock_deadline(TIMEOUT_MS), record_set, &m, msg);
 }
 
-static bool pause_for_retry(int err, uint64_t deadline_ns)
+static bool is_transient(int err)
 {
-    if ((err != -ERR_FAILED && err != -ERR_BUSY) || clock_mono_ns() >= deadline_ns)
-        return false;
-    g_usleep(RETRY_US);
-    return true;
+    return err == -ERR_FAILED || err == -ERR_BUSY;
 }
 
 static uint64_t new_owner(void)
@@ -82,7 +80,7 @@ int claim_take(struct client *c, const char *builds, struct claim *ret_claim, st
             return err;
         own.node = seen.node;
         err = replace(c, &seen, &own, msg);
-    } while (pause_for_retry(err, deadline_ns));
+    } while (is_transient(err) && await_again(deadline_ns, RETRY_US));
     if (err == 0)
         *ret_claim = own;
     return err;
@@ -103,7 +101,7 @@ static int replace_own(struct client *c, uint64_t owner, const struct claim *nex
                               "another roll has taken over, or an administrator has run `%s`",
                               seen.owner ? "node drain" : "upgrade finish");
         err = replace(c, &seen, next, msg);
-    } while (pause_for_retry(err, deadline_ns));
+    } while (is_transient(err) && await_again(deadline_ns, RETRY_US));
     return err;
 }
 
@@ -141,7 +139,7 @@ int claim_revoke(struct client *c, uint32_t node, struct errmsg *msg)
             next.node = 0;
             err = replace(c, &seen, &next, msg);
         }
-    } while (pause_for_retry(err, deadline_ns));
+    } while (is_transient(err) && await_again(deadline_ns, RETRY_US));
     return err;
 }
 

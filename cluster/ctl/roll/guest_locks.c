@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 #include "cluster/base/clock.h"
+#include "cluster/client/await.h"
 #include "cluster/ctl/ctl_survey.h"
 #include "cluster/ctl/drain.h"
 
@@ -32,23 +33,19 @@ int guest_locks_await(const struct ctl *ctl, struct client *c, uint32_t node, un
 {
     const uint64_t deadline_ns = clock_deadline(seconds * UINT64_C(1000));
     struct errmsg why;
-    for (bool is_first = true;; is_first = false) {
-        const int err = check(ctl, c, node, &why);
-        if (err == 0)
-            return 0;
-        const bool is_late = clock_mono_ns() >= deadline_ns;
-        if (is_late && err == -ERR_UNREACHABLE)
-            return errmsg_set(msg, -ERR_BUSY, "%s: it does not answer; see raftfsctl health",
-                              why.text);
-        if (is_late)
-            return errmsg_set(
-                msg, -ERR_BUSY,
-                "%s, and cannot take its locks to another node (see raftfs-upgrade(7)): stop such "
-                "programs (raftfsctl locks, raftfsctl session list), or accept their loss with "
-                "--break-guest-locks",
-                why.text);
-        if (is_first)
-            printf("waiting, because %s\n", why.text);
-        g_usleep(POLL_US);
-    }
+    int err = check(ctl, c, node, &why);
+    if (err < 0 && clock_mono_ns() < deadline_ns)
+        printf("waiting, because %s\n", why.text);
+    while (err < 0 && await_again(deadline_ns, POLL_US))
+        err = check(ctl, c, node, &why);
+    if (err == 0)
+        return 0;
+    if (err == -ERR_UNREACHABLE)
+        return errmsg_set(msg, -ERR_BUSY, "%s: it does not answer; see raftfsctl health", why.text);
+    return errmsg_set(
+        msg, -ERR_BUSY,
+        "%s, and cannot take its locks to another node (see raftfs-upgrade(7)): stop such "
+        "programs (raftfsctl locks, raftfsctl session list), or accept their loss with "
+        "--break-guest-locks",
+        why.text);
 }

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 #include "cluster/base/clock.h"
+#include "cluster/client/await.h"
 #include "cluster/ctl/ctl_survey.h"
 #include "cluster/survey/health/unready.h"
 
@@ -52,7 +53,7 @@ int readiness_check(const struct ctl *ctl, struct client *c, const struct claim 
                     struct errmsg *msg)
 {
     const uint64_t deadline_ns = clock_deadline(MIN(ctl->timeout_s, SETTLE_S) * UINT64_C(1000));
-    for (;; g_usleep(POLL_US)) {
+    for (;;) {
         g_autoptr(GArray) findings = findings_new();
         g_autoptr(GString) obstacles = g_string_new(NULL);
         struct survey s;
@@ -69,7 +70,7 @@ int readiness_check(const struct ctl *ctl, struct client *c, const struct claim 
         }
         if (err < 0 || earlier->owner || obstacles->len == 0)
             return err;
-        if (!findings_awaited(findings) || clock_mono_ns() >= deadline_ns) {
+        if (!findings_awaited(findings) || !await_again(deadline_ns, POLL_US)) {
             (void)fputs(obstacles->str, stderr);
             return errmsg_set(msg, -ERR_BUSY, "the cluster is not well; see above");
         }
@@ -90,7 +91,8 @@ int readiness_await(const struct ctl *ctl, struct client *c, uint32_t claimed, s
     const uint64_t patience_ms = ctl->timeout_s * UINT64_C(1000);
     g_autoptr(GArray) trends = unready_trends_new();
     struct wait_report report = {.next_ns = clock_deadline(QUIET_MS)};
-    for (uint64_t deadline_ns = clock_deadline(patience_ms);; g_usleep(POLL_US)) {
+    uint64_t deadline_ns = clock_deadline(patience_ms);
+    do {
         g_autoptr(GArray) findings = findings_new();
         struct survey s;
         survey_take(c, ctl_survey_ms(ctl), &s);
@@ -104,10 +106,9 @@ int readiness_await(const struct ctl *ctl, struct client *c, uint32_t claimed, s
         if (err < 0 || is_ready)
             return err;
         wait_report_show(&report, findings, stdout);
-        if (clock_mono_ns() >= deadline_ns)
-            return errmsg_set(
-                msg, -ERR_TIMEOUT,
-                "the cluster is not well, and has made no progress for %u s; see raftfsctl health",
-                ctl->timeout_s);
-    }
+    } while (await_again(deadline_ns, POLL_US));
+    return errmsg_set(
+        msg, -ERR_TIMEOUT,
+        "the cluster is not well, and has made no progress for %u s; see raftfsctl health",
+        ctl->timeout_s);
 }

@@ -5,6 +5,7 @@
 #include "cluster/base/clock.h"
 #include "cluster/base/level.h"
 #include "cluster/base/net/tls.h"
+#include "cluster/client/await.h"
 #include "cluster/ctl/commands.h"
 #include "cluster/ctl/ctl_survey.h"
 #include "cluster/ctl/drain.h"
@@ -174,13 +175,14 @@ static int probe_node(struct roll *r, const struct target *t, uint32_t node,
 
 static int resume_claimed(struct roll *r)
 {
-    for (const uint64_t deadline_ns = deadline_of(r);; g_usleep(RETRY_US)) {
-        int err = claim_confirm(r->client, &r->claim, &r->msg);
+    const uint64_t deadline_ns = deadline_of(r);
+    int err;
+    do {
+        err = claim_confirm(r->client, &r->claim, &r->msg);
         if (err == 0)
             err = members_change(r->client, MEMBER_RESUME, r->claim.node, "", deadline_ns, &r->msg);
-        if (err != -ERR_BUSY || clock_mono_ns() >= deadline_ns)
-            return err;
-    }
+    } while (err == -ERR_BUSY && await_again(deadline_ns, RETRY_US));
+    return err;
 }
 
 /* A drain_staying_fn. -ERR_FORMAT: the node must stay as it is. */

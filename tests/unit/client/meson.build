@@ -18,3 +18,8 @@ foreach name, wrapped : {'dial': 'addr_resolve', 'local_node': 'wire_address_is_
       dependencies: [client_dep, t_dep, threads]),
     suite: ['unit', 'threads'], timeout: 120)
 endforeach
+test('client-await',
+  executable('test_client_await', 'await.c',
+    link_args: '-Wl,--wrap=clock_mono_ns,--wrap=g_usleep',
+    dependencies: [client_dep, t_dep]),
+  suite: 'unit')

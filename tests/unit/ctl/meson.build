@@ -7,10 +7,6 @@ test('ctl_rehome',
   executable('ctl_rehome', 'rehome.c', '../../../cluster/ctl/placement/rehome.c',
     implicit_include_directories: false, dependencies: t_dep),
   suite: 'unit')
-test('ctl_moves_await',
-  executable('ctl_moves_await', 'moves_await.c', '../../../cluster/ctl/placement/moves_await.c',
-    implicit_include_directories: false, dependencies: t_dep),
-  suite: 'unit')
 test('ctl_dump',
   executable('ctl_dump_test', 'dump.c',
     implicit_include_directories: false, dependencies: [ctl_dump_dep, kv_dep, store_dep, t_dep]),
