@@ -115,14 +115,6 @@ struct limits {
     char **uids, **gids;    /* one for each time that the option is given */
 };
 
-static void limits_clear_p(struct limits *l)
-{
-    g_free(l->directory);
-    g_free(l->user);
-    g_strfreev(l->uids);
-    g_strfreev(l->gids);
-}
-
 static int parse_ranges(const char *option, char **lists, struct id_ranges *ret)
 {
     struct errmsg msg;
@@ -583,76 +575,116 @@ static int rotate(const char *dir, bool finish)
     return CTL_OK;
 }
 
-int cmd_cert(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)
+/* --- the command ------------------------------------------------------------------------------ */
+
+static struct {
+    struct limits limits;
+    struct deploy_options deploy;
+    gboolean with_ca, all, finish;
+} given;
+
+/* Finds the directory of the certificates, and ca.key in it unless `signer`, a verb, is NULL.
+ * Returns an exit status. */
+static int find_dir(const struct ctl *ctl, const char *signer, char **ret)
 {
-    gboolean finish = FALSE, all = FALSE, with_ca = FALSE;
-    CLEANUP(deploy_options_finish) struct deploy_options deploy = {0};
-    CLEANUP(limits_clear) struct limits l = {0};
-    const GOptionEntry entries[] = {
-        {"read-only", 'r', 0, G_OPTION_ARG_NONE, &l.read_only,
-         "add: allow no changes; mounts are read-only", NULL},
-        {"subtree", 0, 0, G_OPTION_ARG_FILENAME, &l.directory,
-         "add: allow only this directory, as a path within raftfs, e.g. /home/ann", "DIR"},
-        {"uid", 0, 0, G_OPTION_ARG_FILENAME, &l.user,
-         "add: perform every operation as this user and group", "UID[:GID]"},
-        {"uids", 0, 0, G_OPTION_ARG_FILENAME_ARRAY, &l.uids,
-         "add: let these users act as themselves, e.g. 1000-1999; all others are nobody", "RANGES"},
-        {"gids", 0, 0, G_OPTION_ARG_FILENAME_ARRAY, &l.gids,
-         "add: their groups, e.g. 100,1000-1999; the default is as --uids", "RANGES"},
-        {"privileged", 0, 0, G_OPTION_ARG_NONE, &l.privileged,
-         "add: let the guest create setuid programs, devices and file capabilities", NULL},
-        {"admin", 0, 0, G_OPTION_ARG_NONE, &l.admin, "add: create an administrator", NULL},
-        DEPLOY_OPTION_ENTRIES(&deploy,
-                              "add: set up this machine by ssh; without a value, the host NAME",
-                              "[USER@]HOST"),
-        {"with-ca", 0, 0, G_OPTION_ARG_NONE, &with_ca,
-         "add, with --admin and --ssh: also send ca.key, which cannot be revoked", NULL},
-        {"all", 0, 0, G_OPTION_ARG_NONE, &all, "renew: all certificates, including the CA's", NULL},
-        {"finish", 0, 0, G_OPTION_ARG_NONE, &finish, "rotate: stop trusting the old CA", NULL},
-        {NULL},
-    };
-    deploy_options_prepare(argc, argv);
-    if (!ctl_parse(ctl, self, entries, &argc, &argv, 1, NODES_MAX) ||
-        !deploy_options_check(&deploy, "cert") || !ctl_has_conf(ctl))
+    if (!ctl_has_conf(ctl))
         return CTL_USAGE;
-    if (strcmp(argv[1], "add") == 0 && argc > 3 && (l.uids || l.gids))
-        return ctl_usage("cert add: unexpected \"%s\": give one name, and separate IDs by commas, "
-                         "as in --uids 2001,2002%s",
-                         argv[3], deploy.ssh ? "; a host is given as --ssh=HOST" : "");
-    if (deploy.ssh && (strcmp(argv[1], "add") != 0 || argc != 3))
-        return ctl_usage("cert: --ssh is written as in cert add NAME --ssh=[USER@]HOST");
-    if (with_ca && !(deploy.ssh && l.admin))
-        return ctl_usage("cert: --with-ca is for cert add NAME --admin --ssh=HOST");
-    g_autofree char *dir = g_path_get_dirname(ctl->conf);
-    g_autofree char *ca_key = g_build_filename(dir, "ca.key", NULL);
-    static const char *const signing[] = {"add", "renew", "replace", "rotate", NULL};
-    const char *verb = argv[1];
-    if ((l.read_only || l.privileged || l.admin || l.directory || l.user || l.uids || l.gids) &&
-        strcmp(verb, "add") != 0)
-        return ctl_usage("cert %s: permissions can only be given to cert add", verb);
-    if (all && (strcmp(verb, "renew") != 0 || argc != 2))
-        return ctl_usage("cert: --all is only for cert renew, instead of names");
-    if (g_strv_contains(signing, verb) && access(ca_key, R_OK) < 0)
+    *ret = g_path_get_dirname(ctl->conf);
+    g_autofree char *ca_key = g_build_filename(*ret, "ca.key", NULL);
+    if (signer && access(ca_key, R_OK) < 0)
         return ctl_error(
             "cert %s: %s: %s; certificates are signed with it: use the admin.conf in the "
             "directory that raftfsctl init made",
-            verb, ca_key, strerror(errno));
-    if (deploy.ssh)
-        return add_by_ssh(ctl, argv[2], &l, &deploy, with_ca);
-    if (all)
-        return renew_all(dir);
-    if (strcmp(verb, "list") == 0 && argc == 2)
-        return list(ctl, dir);
-    if (strcmp(verb, "add") == 0 && argc == 3)
-        return add(ctl, dir, argv[2], &l);
-    if (strcmp(verb, "renew") == 0 && argc > 2)
-        return renew(ctl, dir, argv + 2);
-    if (strcmp(verb, "revoke") == 0 && argc == 3)
-        return revoke_cert(ctl, dir, argv[2]);
-    if (strcmp(verb, "replace") == 0 && argc == 3)
-        return replace(ctl, dir, argv[2]);
-    if (strcmp(verb, "rotate") == 0 && argc == 2)
-        return rotate(dir, finish);
-    return ctl_usage("cert: expected list, add NAME, renew NAME..., renew --all, revoke NAME, "
-                     "replace NAME or rotate");
+            signer, ca_key, strerror(errno));
+    return CTL_OK;
 }
+
+static int run_list(struct ctl *ctl, char **args)
+{
+    g_autofree char *dir = NULL;
+    return find_dir(ctl, NULL, &dir) ?: list(ctl, dir);
+}
+
+static int run_add(struct ctl *ctl, char **args)
+{
+    g_autofree char *dir = NULL;
+    if (!deploy_options_check(&given.deploy, "cert"))
+        return CTL_USAGE;
+    if (given.with_ca && !(given.deploy.ssh && given.limits.admin))
+        return ctl_usage("cert: --with-ca is for cert add NAME --admin --ssh=HOST");
+    const int status = find_dir(ctl, "add", &dir);
+    if (status != CTL_OK)
+        return status;
+    return given.deploy.ssh ? add_by_ssh(ctl, args[0], &given.limits, &given.deploy, given.with_ca)
+                            : add(ctl, dir, args[0], &given.limits);
+}
+
+static int run_renew(struct ctl *ctl, char **args)
+{
+    g_autofree char *dir = NULL;
+    if (given.all ? args[0] != NULL : args[0] == NULL)
+        return ctl_usage("cert renew: give either names or --all");
+    return find_dir(ctl, "renew", &dir) ?: given.all ? renew_all(dir) : renew(ctl, dir, args);
+}
+
+static int run_revoke(struct ctl *ctl, char **args)
+{
+    g_autofree char *dir = NULL;
+    return find_dir(ctl, NULL, &dir) ?: revoke_cert(ctl, dir, args[0]);
+}
+
+static int run_replace(struct ctl *ctl, char **args)
+{
+    g_autofree char *dir = NULL;
+    return find_dir(ctl, "replace", &dir) ?: replace(ctl, dir, args[0]);
+}
+
+static int run_rotate(struct ctl *ctl, char **args)
+{
+    g_autofree char *dir = NULL;
+    return find_dir(ctl, "rotate", &dir) ?: rotate(dir, given.finish);
+}
+
+const struct ctl_command cmd_cert = {
+    "cert",
+    "list, add, renew and revoke certificates",
+    "Signing needs ca.key beside admin.conf. NAME is a file name without .crt, e.g. n1.",
+    CTL_OPTIONS(
+        CTL_FLAG("read-only", 'r', &given.limits.read_only,
+                 "Allow no changes; mounts are read-only"),
+        CTL_TEXT("subtree", 0, &given.limits.directory, "DIR",
+                 "Allow only this directory, as a path within raftfs, e.g. /home/ann"),
+        CTL_TEXT("uid", 0, &given.limits.user, "UID[:GID]",
+                 "Perform every operation as this user and group"),
+        CTL_TEXTS("uids", 0, &given.limits.uids, "RANGES",
+                  "Let these users act as themselves, e.g. 1000-1999; all others are nobody"),
+        CTL_TEXTS("gids", 0, &given.limits.gids, "RANGES",
+                  "Their groups, e.g. 100,1000-1999; the default is as --uids"),
+        CTL_FLAG("privileged", 0, &given.limits.privileged,
+                 "Let the guest create setuid programs, devices and file capabilities"),
+        CTL_FLAG("admin", 0, &given.limits.admin, "Create an administrator"),
+        DEPLOY_OPTION_ENTRIES(&given.deploy,
+                              "Set up this machine by ssh; without a value, the host NAME",
+                              "[USER@]HOST"),
+        CTL_FLAG("with-ca", 0, &given.with_ca,
+                 "With --admin and --ssh: also send ca.key, which cannot be revoked"),
+        CTL_FLAG("all", 0, &given.all, "All certificates, including the CA's"),
+        CTL_FLAG("finish", 0, &given.finish, "Stop trusting the old CA")),
+    CTL_VERBS({"list", NULL, 0, 0, run_list, .help = "show roles and expiry dates"},
+              {"add", "NAME", 1, 1, run_add,
+               .options =
+                   "--read-only --subtree --uid --uids --gids --privileged --admin --ssh --mount "
+                   "--install --with-ca",
+               "create certificate, key and configuration for a client,\n"
+               "a workstation (--uids) or an administrator (--admin)",
+               .surplus =
+                   "give one name; separate IDs by commas, as in --uids 2001,2002; a host is given "
+                   "as --ssh=HOST"},
+              {"renew", "NAME... | --all", 0, NODES_MAX - 1, run_renew, .options = "--all",
+               "extend to ten years from now, with the same key"},
+              {"revoke", "NAME | KEY", 1, 1, run_revoke, .help = "refuse it from now on"},
+              {"replace", "NAME", 1, 1, run_replace,
+               .help = "create a new key and revoke the old one, even your own"},
+              {"rotate", NULL, 0, 0, run_rotate, .options = "--finish",
+               "replace the CA, in steps, without downtime"}),
+};

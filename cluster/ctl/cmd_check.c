@@ -247,21 +247,22 @@ static int check_all(struct check *k, const uint32_t *nodes, unsigned n)
     return status;
 }
 
-int cmd_check(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)
+static gboolean json_given;
+
+static int run_check(struct ctl *ctl, char **args)
 {
     uint32_t nodes[NODES_MAX];
-    gboolean as_json = FALSE;
-    const GOptionEntry entries[] = {
-        {"json", 'j', 0, G_OPTION_ARG_NONE, &as_json, "Print one JSON object per group", NULL},
-        {NULL},
-    };
-    if (!ctl_parse(ctl, self, entries, &argc, &argv, 0, 0))
-        return CTL_USAGE;
-    struct client *CLEANUP(client_destroy) client = ctl_connect(ctl, true);
-    if (!client)
-        return CTL_FAILED;
-    struct check k = {client, MIN(ctl->timeout_s, ASK_TIMEOUT_S) * 1000, ctl->timeout_s, as_json};
+    struct check k = {ctl->client, MIN(ctl->timeout_s, ASK_TIMEOUT_S) * 1000, ctl->timeout_s,
+                      json_given};
     struct errmsg msg = {""};
     const int n = ask_member_ids(&k, nodes, &msg);
     return n > 0 ? check_all(&k, nodes, (unsigned)n) : ctl_error("check: %s", msg.text);
 }
+
+const struct ctl_command cmd_check = {
+    "check", "compare the replicas of a running cluster",
+    "Each replica hashes its state as of one log entry. The report names replicas and keys.\n"
+    "The exit status is 0 only if all replicas were checked and are identical.",
+    CTL_OPTIONS(CTL_FLAG("json", 'j', &json_given, "Print one JSON object per group")),
+    CTL_VERBS({.run = run_check, .connection = CTL_LEADER}),
+};

@@ -115,17 +115,22 @@ int cmd_health_wait(struct ctl *ctl, unsigned limit_s)
     return report_health(ctl, false) == CTL_OK ? CTL_OK : CTL_FAILED;
 }
 
-int cmd_health(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)
+static gboolean json_given;
+
+static int run_health(struct ctl *ctl, char **args)
 {
-    gboolean as_json = FALSE;
-    const GOptionEntry entries[] = {
-        {"json", 'j', 0, G_OPTION_ARG_NONE, &as_json, "Print one JSON object", NULL},
-        {"wait", 'w', G_OPTION_FLAG_OPTIONAL_ARG | G_OPTION_FLAG_FILENAME, G_OPTION_ARG_CALLBACK,
-         __extension__(void *) parse_wait, "Wait until redundancy is restored (default limit: 10m)",
-         "LIMIT"},
-        {NULL},
-    };
-    if (!ctl_parse(ctl, self, entries, &argc, &argv, 0, 0))
-        return HEALTH_DOWN;
-    return report_health(ctl, as_json);
+    return report_health(ctl, json_given);
 }
+
+const struct ctl_command cmd_health = {
+    "health",
+    "report problems and what to do about them",
+    "Exit status: 0 well, 1 degraded (something needs attention), 2 not serving.\n"
+    "Well means that any one node may fail now. With --wait the status is 0 as soon as that\n"
+    "holds, even if something else needs attention.",
+    CTL_OPTIONS(CTL_JSON(&json_given),
+                {"wait", 'w', G_OPTION_FLAG_OPTIONAL_ARG | G_OPTION_FLAG_FILENAME,
+                 G_OPTION_ARG_CALLBACK, __extension__(void *) parse_wait,
+                 "Wait until redundancy is restored (default limit: 10m)", "LIMIT"}),
+    CTL_VERBS({NULL, "[--wait[=LIMIT]]", 0, 0, run_health}),
+};

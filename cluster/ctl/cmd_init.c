@@ -229,7 +229,7 @@ static int add_machine_zones(const struct node_list *list, struct zones *zones)
     return CTL_OK;
 }
 
-static int run_init(struct ctl *ctl, const struct init_options *in, struct node_list *list,
+static int init(struct ctl *ctl, const struct init_options *in, struct node_list *list,
                     const char *dir)
 {
     struct zones zones = {0};
@@ -269,42 +269,42 @@ static int run_init(struct ctl *ctl, const struct init_options *in, struct node_
     return status;
 }
 
-int cmd_init(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)
+static struct init_options given = {.shards = SHARDS_DEFAULT, .groups = -1};
+
+static int run_init(struct ctl *ctl, char **args)
 {
-    struct init_options o = {.shards = SHARDS_DEFAULT, .groups = -1};
-    const GOptionEntry entries[] = {
-        {"node", 'n', 0, G_OPTION_ARG_FILENAME_ARRAY, &o.nodes,
-         "A node and its address; with directories, a node for each disk",
-         "nID=HOST:PORT[,DIR...]"},
-        DEPLOY_OPTION_ENTRIES(&o.deploy,
-         "Set up and start all machines by ssh; the value is optional", "USER@"),
-        {"nodes", 0, 0, G_OPTION_ARG_INT, &o.local,
-         "Instead of --node: N nodes on 127.0.0.1, for a trial", "N"},
-        {"port", 0, 0, G_OPTION_ARG_INT, &o.port,
-         "Port of the first of --nodes (default: 7001); the others follow", "PORT"},
-        {"zone", 0, 0, G_OPTION_ARG_FILENAME_ARRAY, &o.zones,
-         "Nodes that may fail together, e.g. rack1=n1,n2", "NAME=nID,..."},
-        {"shards", 0, 0, G_OPTION_ARG_INT, &o.shards,
-         "Number of shards; cannot be changed later (default: 256)", "N"},
-        {"groups", 0, 0, G_OPTION_ARG_INT, &o.groups,
-         "Number of groups (default: one per node); 0: all data in group 0", "N"},
-        {"from", 0, 0, G_OPTION_ARG_FILENAME, &o.from,
-         "Start with the files of this unmounted private store", "STORE"},
-        {"name", 0, 0, G_OPTION_ARG_FILENAME, &o.name, "Name, for comments in the files", "NAME"},
-        {"embedded", 0, 0, G_OPTION_ARG_INT, &o.embedded,
-         "N nodes on Unix sockets in DIR, without certificates", "N"},
-        {NULL},
-    };
     struct node_list list = {0};
-    int status = CTL_USAGE;
-    deploy_options_prepare(argc, argv);
-    if (ctl_parse(ctl, self, entries, &argc, &argv, 1, 1) && deploy_options_check(&o.deploy, "init"))
-        status = run_init(ctl, &o, &list, argv[1]);
-    deploy_options_finish_p(&o.deploy);
+    if (!deploy_options_check(&given.deploy, "init"))
+        return CTL_USAGE;
+    const int status = init(ctl, &given, &list, args[0]);
     arena_finish(&list.arena);
-    g_strfreev(o.nodes);
-    g_strfreev(o.zones);
-    g_free(o.name);
-    g_free(o.from);
     return status;
 }
+
+const struct ctl_command cmd_init = {
+    "init", "create a new cluster",
+    "DIR must be empty or not exist. Give --node nID=HOST:PORT once for each node, or --nodes N\n"
+    "for a trial on this machine. --from STORE starts with the files of a private store.\n"
+    "With --ssh it also sets up and starts all machines; run it again after an interruption.",
+    CTL_OPTIONS(
+        CTL_TEXTS("node", 'n', &given.nodes, "nID=HOST:PORT[,DIR...]",
+                  "A node and its address; with directories, a node for each disk"),
+        DEPLOY_OPTION_ENTRIES(&given.deploy,
+                              "Set up and start all machines by ssh; the value is optional", "USER@"),
+        CTL_NUMBER("nodes", 0, &given.local, "N",
+                   "Instead of --node: N nodes on 127.0.0.1, for a trial"),
+        CTL_NUMBER("port", 0, &given.port, "PORT",
+                   "Port of the first of --nodes (default: 7001); the others follow"),
+        CTL_TEXTS("zone", 0, &given.zones, "NAME=nID,...",
+                  "Nodes that may fail together, e.g. rack1=n1,n2"),
+        CTL_NUMBER("shards", 0, &given.shards, "N",
+                   "Number of shards; cannot be changed later (default: 256)"),
+        CTL_NUMBER("groups", 0, &given.groups, "N",
+                   "Number of groups (default: one per node); 0: all data in group 0"),
+        CTL_TEXT("from", 0, &given.from, "STORE",
+                 "Start with the files of this unmounted private store"),
+        CTL_TEXT("name", 0, &given.name, "NAME", "Name, for comments in the files"),
+        CTL_NUMBER("embedded", 0, &given.embedded, "N",
+                   "N nodes on Unix sockets in DIR, without certificates")),
+    CTL_VERBS({NULL, "DIR", 1, 1, run_init}),
+};

@@ -10,6 +10,12 @@
 #include "cluster/base/text/refusal.h"
 
 #define SCAN_PAGE 256
+#define KEY_SYNTAX                                                                                 \
+    "KEY is SHARD:REST, e.g. 7:hello; \\xNN stands for any byte, \\\\ for a backslash."
+
+static struct {
+    gboolean no_newline, keys;
+} given;
 
 /* --- keys as text ----------------------------------------------------------------------------- */
 
@@ -49,31 +55,29 @@ static void next_prefix(GByteArray *a)
         g_byte_array_append(a, (const uint8_t *)"", 1);
 }
 
-/* A client for a command on this key. CTL_OK, or what to return after telling. */
-static int connect_for(struct ctl *ctl, const GByteArray *key, struct client **ret)
+/* Connects for a command on this key. CTL_OK, or what to return after telling. */
+static int connect_for(struct ctl *ctl, const GByteArray *key)
 {
-    struct client *CLEANUP(client_destroy) c = ctl_connect(ctl, true);
-    if (!c)
+    if (!ctl_open(ctl))
         return CTL_FAILED;
-    unsigned shards = client_shards(c), shard = get_be16(key->data);
+    unsigned shards = client_shards(ctl->client), shard = get_be16(key->data);
     if (shard >= shards)
         return ctl_usage("key: no shard %u: this cluster has 0 to %u", shard, shards - 1);
-    *ret = TAKE(c);
     return CTL_OK;
 }
 
 /* The same for a key that is given as text, which is left in `key`. */
-static int open_key(struct ctl *ctl, const char *text, GByteArray *key, struct client **ret)
+static int open_key(struct ctl *ctl, const char *text, GByteArray *key)
 {
     int status = parse_key(text, key);
-    return status == CTL_OK ? connect_for(ctl, key, ret) : status;
+    return status == CTL_OK ? connect_for(ctl, key) : status;
 }
 
 /* --- one key ---------------------------------------------------------------------------------- */
 
-static int run_txn(struct ctl *ctl, struct client *c, struct txn *t, const char *what)
+static int run_txn(struct ctl *ctl, struct txn *t, const char *what)
 {
-    int err = txn_run(c, t, ctl->timeout_s * 1000, NULL);
+    int err = txn_run(ctl->client, t, ctl->timeout_s * 1000, NULL);
     if (err == 0 || err == -ERR_FAILED)
         return err;
     struct errmsg msg;
@@ -82,29 +86,21 @@ static int run_txn(struct ctl *ctl, struct client *c, struct txn *t, const char 
     return err;
 }
 
-int cmd_get(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)
+static int run_get(struct ctl *ctl, char **args)
 {
     struct txn CLEANUP(txn_finish) t = {0};
-    gboolean bare = FALSE;
-    const GOptionEntry entries[] = {
-        {"no-newline", 'n', 0, G_OPTION_ARG_NONE, &bare, "No newline after the value", NULL},
-        {NULL},
-    };
-    if (!ctl_parse(ctl, self, entries, &argc, &argv, 1, 1))
-        return CTL_USAGE;
     g_autoptr(GByteArray) key = g_byte_array_new();
-    struct client *CLEANUP(client_destroy) c = NULL;
-    int status = open_key(ctl, argv[1], key, &c);
+    int status = open_key(ctl, args[0], key);
     if (status != CTL_OK)
         return status;
     txn_get(&t, bytes_of_array(key));
-    if (run_txn(ctl, c, &t, "get") < 0)
+    if (run_txn(ctl, &t, "get") < 0)
         return CTL_FAILED;
     const struct kv_result *r = &t.reply.reads[0];
     if (r->version == 0)
-        return ctl_error("get: key %s not found", argv[1]);
+        return ctl_error("get: key %s not found", args[0]);
     fwrite(r->value.p, 1, r->value.n, stdout);
-    if (!bare)
+    if (!given.no_newline)
         putchar('\n');
     return CTL_OK;
 }
@@ -125,43 +121,37 @@ static int read_stdin(GByteArray *out)
     return CTL_OK;
 }
 
-int cmd_put(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)
+static int run_put(struct ctl *ctl, char **args)
 {
     struct txn CLEANUP(txn_finish) t = {0};
-    if (!ctl_parse(ctl, self, NULL, &argc, &argv, 2, 2))
-        return CTL_USAGE;
     g_autoptr(GByteArray) key = g_byte_array_new();
-    int status = parse_key(argv[1], key);
+    int status = parse_key(args[0], key);
     g_autoptr(GByteArray) value = g_byte_array_new();
-    struct bytes v = bytes_str(argv[2]);
-    if (status == CTL_OK && strcmp(argv[2], "-") == 0) {
+    struct bytes v = bytes_str(args[1]);
+    if (status == CTL_OK && strcmp(args[1], "-") == 0) {
         status = read_stdin(value);
         v = bytes_of_array(value);
     }
-    struct client *CLEANUP(client_destroy) c = NULL;
     if (status == CTL_OK)
-        status = connect_for(ctl, key, &c);
+        status = connect_for(ctl, key);
     if (status != CTL_OK)
         return status;
     txn_put(&t, bytes_of_array(key), v);
-    return run_txn(ctl, c, &t, "put") < 0 ? CTL_FAILED : CTL_OK;
+    return run_txn(ctl, &t, "put") < 0 ? CTL_FAILED : CTL_OK;
 }
 
-int cmd_del(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)
+static int run_del(struct ctl *ctl, char **args)
 {
     struct txn CLEANUP(txn_finish) t = {0};
-    if (!ctl_parse(ctl, self, NULL, &argc, &argv, 1, 1))
-        return CTL_USAGE;
     g_autoptr(GByteArray) key = g_byte_array_new();
-    struct client *CLEANUP(client_destroy) c = NULL;
-    int status = open_key(ctl, argv[1], key, &c);
+    int status = open_key(ctl, args[0], key);
     if (status != CTL_OK)
         return status;
     txn_exists(&t, bytes_of_array(key));
     txn_delete(&t, bytes_of_array(key));
-    int err = run_txn(ctl, c, &t, "del");
+    int err = run_txn(ctl, &t, "del");
     if (err == -ERR_FAILED)
-        return ctl_error("del: key %s not found", argv[1]);
+        return ctl_error("del: key %s not found", args[0]);
     return err < 0 ? CTL_FAILED : CTL_OK;
 }
 
@@ -190,18 +180,18 @@ static int run_page(void *ctx, struct txn *t)
 }
 
 /* Prints all keys that begin with lo. */
-static int scan_prefix(struct ctl *ctl, struct client *c, GByteArray *lo, bool keys_only)
+static int scan_prefix(struct ctl *ctl, GByteArray *lo)
 {
     g_autoptr(GByteArray) hi = g_byte_array_new();
     g_byte_array_append(hi, lo->data, lo->len);
     next_prefix(hi);
-    struct scan_source from = {c, ctl->timeout_s * 1000};
+    struct scan_source from = {ctl->client, ctl->timeout_s * 1000};
     struct scanner s CLEANUP(scanner_finish) = {run_page, &from, -ERR_INVALID};
-    txn_scan(&s.request, bytes_of_array(lo), bytes_of_array(hi), SCAN_PAGE, keys_only);
+    txn_scan(&s.request, bytes_of_array(lo), bytes_of_array(hi), SCAN_PAGE, given.keys);
     for (const struct kv_pair *p; (p = scanner_next(&s));) {
         if (p->key.n < 2)
             return ctl_error("scan: the node returned a key without a shard");
-        print_pair(p, keys_only);
+        print_pair(p, given.keys);
     }
     struct errmsg msg;
     if (s.err)
@@ -209,31 +199,50 @@ static int scan_prefix(struct ctl *ctl, struct client *c, GByteArray *lo, bool k
     return s.err ? ctl_error("scan: %s", msg.text) : CTL_OK;
 }
 
-int cmd_scan(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)
+static int run_scan(struct ctl *ctl, char **args)
 {
-    gboolean keys_only = FALSE;
-    const GOptionEntry entries[] = {
-        {"keys", 'k', 0, G_OPTION_ARG_NONE, &keys_only, "Keys only, no values", NULL},
-        {NULL},
-    };
-    if (!ctl_parse(ctl, self, entries, &argc, &argv, 0, 1))
-        return CTL_USAGE;
     g_autoptr(GByteArray) prefix = g_byte_array_new();
-    struct client *CLEANUP(client_destroy) c = NULL;
-    if (argc > 1) {
-        int found = open_key(ctl, argv[1], prefix, &c);
-        return found == CTL_OK ? scan_prefix(ctl, c, prefix, keys_only) : found;
+    if (args[0]) {
+        int found = open_key(ctl, args[0], prefix);
+        return found == CTL_OK ? scan_prefix(ctl, prefix) : found;
     }
-    c = ctl_connect(ctl, true);
-    if (!c)
+    if (!ctl_open(ctl))
         return CTL_FAILED;
     int status = CTL_OK;
-    for (unsigned i = 0; i < client_shards(c) && status == CTL_OK; i++) {
+    for (unsigned i = 0; i < client_shards(ctl->client) && status == CTL_OK; i++) {
         uint8_t shard[2];
         put_be16(shard, (uint16_t)i);
         g_byte_array_set_size(prefix, 0);
         g_byte_array_append(prefix, shard, sizeof(shard));
-        status = scan_prefix(ctl, c, prefix, keys_only);
+        status = scan_prefix(ctl, prefix);
     }
     return status;
 }
+
+/* --- the commands ----------------------------------------------------------------------------- */
+
+const struct ctl_command cmd_get = {
+    "get", "print the value of a key", KEY_SYNTAX,
+    CTL_OPTIONS(CTL_FLAG("no-newline", 'n', &given.no_newline, "No newline after the value")),
+    CTL_VERBS({NULL, "KEY", 1, 1, run_get}),
+};
+
+const struct ctl_command cmd_put = {
+    "put", "set the value of a key",
+    KEY_SYNTAX "\nVALUE is taken as it is; - reads it from standard input.",
+    .verbs = CTL_VERBS({NULL, "KEY VALUE", 2, 2, run_put}),
+    .needs_explicit_conf = true,
+};
+
+const struct ctl_command cmd_del = {
+    "del", "delete a key", KEY_SYNTAX,
+    .verbs = CTL_VERBS({NULL, "KEY", 1, 1, run_del}),
+    .needs_explicit_conf = true,
+};
+
+const struct ctl_command cmd_scan = {
+    "scan", "list keys and values in order",
+    "PREFIX is the beginning of a KEY, at least \"SHARD:\". Without it, all shards are listed.",
+    CTL_OPTIONS(CTL_FLAG("keys", 'k', &given.keys, "Keys only, no values")),
+    CTL_VERBS({NULL, "[PREFIX]", 0, 1, run_scan}),
+};

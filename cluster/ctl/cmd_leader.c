@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* raftfsctl leader move: asks the leader to hand over. */
 #include <stdio.h>
-#include <string.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/text/refusal.h"
 #include "cluster/ctl/commands.h"
@@ -85,28 +84,21 @@ static bool parse_node(const char *text, uint32_t *ret)
     return true;
 }
 
-int cmd_leader(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)
+static int group_given;
+
+static int run_move(struct ctl *ctl, char **args)
 {
-    int gid = 0;
-    const GOptionEntry entries[] = {
-        {"group", 'g', 0, G_OPTION_ARG_INT, &gid, "The group (default: 0)", "G"},
-        {NULL},
-    };
+    const int gid = group_given;
     struct msg_leader_move m = {0};
     struct asked got = {0};
-    if (!ctl_parse(ctl, self, entries, &argc, &argv, 2, 2))
-        return CTL_USAGE;
-    if (strcmp(argv[1], "move") != 0)
-        return ctl_usage("leader: unknown action \"%s\"; the only one is move", argv[1]);
-    if (!parse_node(argv[2], &m.node))
-        return ctl_usage("leader move: \"%s\" is not a node; expected nID, e.g. n2", argv[2]);
+    if (!parse_node(args[0], &m.node))
+        return ctl_usage("leader move: \"%s\" is not a node; expected nID, e.g. n2", args[0]);
     if (gid < 0)
         return ctl_usage("leader move: --group %d: groups are numbered from 0", gid);
     m.gid = (uint32_t)gid;
-    struct client *CLEANUP(client_destroy) c = ctl_connect(ctl, true);
-    if (!c)
+    if (!ctl_open(ctl))
         return CTL_FAILED;
-    int err = leader_await(ctl, c, &m, &got);
+    int err = leader_await(ctl, ctl->client, &m, &got);
     if (err == -ERR_WRONG_GROUP)
         return ctl_error("leader move: no node has a replica of group %d: raftfsctl status lists "
                          "the groups",
@@ -120,3 +112,10 @@ int cmd_leader(struct ctl *ctl, const struct ctl_command *self, int argc, char *
     printf("n%u leads group %d\n", m.node, gid);
     return CTL_OK;
 }
+
+const struct ctl_command cmd_leader = {
+    "leader", "transfer leadership to another node",
+    "NODE is nID, e.g. n2. Returns when that node leads. Clients see no error.",
+    CTL_OPTIONS(CTL_NUMBER("group", 'g', &group_given, "G", "The group (default: 0)")),
+    CTL_VERBS({"move", "NODE", 1, 1, run_move}),
+};

@@ -81,12 +81,10 @@ static bool may_see(const char *list, const struct stat *file)
            (stat(list, &owner) == 0 && owner.st_uid == geteuid());
 }
 
-int cmd_locks(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)
+static int run_locks(struct ctl *ctl, char **args)
 {
     struct stat file;
-    if (!ctl_parse(ctl, self, NULL, &argc, &argv, 0, 1))
-        return CTL_USAGE;
-    const char *path = argc > 1 ? argv[1] : NULL;
+    const char *path = args[0];
     if (path && stat(path, &file) < 0)
         return ctl_error("locks: %s: %s", path, strerror(errno));
     g_autofree char *list = find_list(path ? &file : NULL, path);
@@ -101,3 +99,10 @@ int cmd_locks(struct ctl *ctl, const struct ctl_command *self, int argc, char **
         call_in(path);
     return print_list(list, &file);
 }
+
+const struct ctl_command cmd_locks = {
+    "locks",
+    "show who holds and who waits for locks",
+    "Shows the locks of PATH, or of all files in this machine's mount. -c is not needed.",
+    .verbs = CTL_VERBS({NULL, "[PATH]", 0, 1, run_locks}),
+};

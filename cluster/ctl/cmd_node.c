@@ -12,7 +12,6 @@
 #include "cluster/base/clock.h"
 #include "cluster/base/search.h"
 #include "cluster/base/text/key_text.h"
-#include "cluster/base/text/nearest.h"
 #include "cluster/ctl/commands.h"
 #include "cluster/ctl/drain.h"
 #include "cluster/ctl/lockout.h"
@@ -51,14 +50,13 @@ static bool open_cmd(struct node_cmd *c)
     return c->client != NULL;
 }
 
-static void close_cmd(struct node_cmd *c)
+static void close_cmd_p(struct node_cmd *c)
 {
     client_destroy(c->client);
     free(c->conf);
     g_free(c->dir);
     g_free(c->zone);
     deploy_destroy(c->machine);
-    deploy_options_finish_p(&c->ssh);
     arena_finish(&c->added.arena);
 }
 
@@ -248,14 +246,13 @@ void node_warn_of_machines(const struct node_cmd *c, const struct homes *now,
 
 /* --- the verbs -------------------------------------------------------------------------------- */
 
-static int node_list(struct node_cmd *c)
+static int run_list(struct ctl *ctl, char **args)
 {
     struct homes now CLEANUP(homes_finish) = {0};
     struct errmsg msg = {""};
-    c->ctl->timeout_given = true; /* It changes nothing, so the usual limit will do. */
-    if (!open_cmd(c))
-        return CTL_FAILED;
-    if (node_look(c, &now, &msg) < 0)
+    struct node_cmd c = {ctl, .client = ctl->client};
+    node_renew_deadline(&c);
+    if (node_look(&c, &now, &msg) < 0)
         return ctl_error("node list: %s", msg.text);
     const struct msg_members_reply *r = &now.members.reply;
     printf("%-6s %-24s %-16s %s\n", "NODE", "ADDRESS", "ROLE", "ZONE");
@@ -511,19 +508,6 @@ static int add_by_ssh(struct node_cmd *c, const struct cluster_init_node *old)
     return status;
 }
 
-static int node_drain(struct node_cmd *c, const struct cluster_init_node *node)
-{
-    return drain_node(c->ctl, c->client, node->id, c->force);
-}
-
-static int node_resume(struct node_cmd *c, const struct cluster_init_node *node)
-{
-    int status = node_change(c, MEMBER_RESUME, node, "resume");
-    if (status == CTL_OK)
-        printf("n%u may lead groups again.\n", node->id);
-    return status;
-}
-
 /* Its own file follows, if it is here. */
 static int node_address(struct node_cmd *c, const struct cluster_init_node *node)
 {
@@ -563,117 +547,140 @@ static bool parse_id(const char *text, struct cluster_init_node *ret)
     return true;
 }
 
-static bool parse_added(struct node_cmd *c, const char *text, struct cluster_init_node *ret_first)
+static struct {
+    gboolean learner, force;
+    char *zone;
+    struct deploy_options ssh;
+} given;
+
+/* Sets c->added, and checks the options for it. */
+static bool parse_added(struct node_cmd *c, const char *verb, const char *text)
 {
     struct errmsg msg = {""};
+    if (c->zone && !zone_name_is_valid(bytes_str(c->zone)))
+        return ctl_usage("node %s: --zone: a name has " ZONE_NAME_RULE, verb), false;
     if (machine_parse(text, &c->added, &msg) < 0)
         return ctl_usage("node: %s", msg.text), false;
-    *ret_first = c->added.nodes[0];
-    return true;
+    return deploy_options_check(&c->ssh, "node");
 }
 
-static bool parse_removed(struct node_cmd *c, int n, char **texts)
+/* Adds c->added, in place of `old` unless that is NULL. */
+static int add_or_replace(struct node_cmd *c, const struct cluster_init_node *old)
 {
-    for (int i = 0; i < n; i++) {
-        struct cluster_init_node node;
-        if (!parse_id(texts[i], &node))
-            return false;
-        if (ids_have(c->removed.ids, c->removed.n, node.id))
-            return ctl_usage("node remove: n%u is given twice", node.id), false;
-        c->removed.ids[c->removed.n++] = node.id;
-    }
-    return true;
-}
-
-static int node_verb(struct node_cmd *c, int argc, char **argv)
-{
-    static const struct {
-        const char *name;
-        int (*run)(struct node_cmd *c, const struct cluster_init_node *node);
-    } simple[] = {{"add", node_add},     {"promote", node_promote},
-                  {"drain", node_drain}, {"resume", node_resume},   {"address", node_address}};
-    static const char *const verbs[] = {"add",   "promote", "remove",  "replace",
-                                        "drain", "resume",  "address", "list", NULL};
-    struct cluster_init_node a = {0}, b = {0};
-    const char *verb = argv[1];
-    bool is_replace = strcmp(verb, "replace") == 0, is_add = strcmp(verb, "add") == 0;
-    bool is_address = strcmp(verb, "address") == 0, is_remove = strcmp(verb, "remove") == 0;
-    if (!g_strv_contains(verbs, verb)) {
-        const char *near = nearest_name(verb, verbs);
-        return near ? ctl_usage("node: unknown verb \"%s\": did you mean %s?", verb, near)
-                    : ctl_usage("node: unknown verb \"%s\"; see raftfsctl node --help", verb);
-    }
-    if (c->ssh.ssh && !is_add && !is_replace)
-        return ctl_usage("node %s: --ssh is for node add and node replace", verb);
-    if (strcmp(verb, "list") == 0)
-        return argc == 2 ? node_list(c) : ctl_usage("node list: it takes no argument");
-    if (is_remove ? argc < 3 : argc - 2 != 1 + (is_replace || is_address))
-        return ctl_usage("node %s: expected %s; see raftfsctl node --help", verb,
-                         is_replace   ? "nOLD nNEW=HOST:PORT"
-                         : is_address ? "nID HOST:PORT"
-                         : is_add     ? "nID=HOST:PORT"
-                                      : "nID");
-    if (c->learner && !is_add)
-        return ctl_usage("node %s: --learner is for node add", verb);
-    if (c->zone && !is_add && !is_replace)
-        return ctl_usage("node %s: --zone is for node add and node replace", verb);
-    if (c->zone && !zone_name_is_valid(bytes_str(c->zone)))
-        return ctl_usage("node %s: --zone: a name has " ZONE_NAME_RULE, verb);
-    if (c->force && !is_remove && !is_add && strcmp(verb, "drain") != 0)
-        return ctl_usage("node %s: --force is for node add, node drain and node remove", verb);
-    if (is_remove && !parse_removed(c, argc - 2, argv + 2))
-        return CTL_USAGE;
-    if (is_add ? !parse_added(c, argv[2], &a) : !parse_id(argv[2], &a))
-        return CTL_USAGE;
-    if (is_replace && !parse_added(c, argv[3], &b))
-        return CTL_USAGE;
-    if (is_replace && c->added.n > 1)
-        return ctl_usage("node replace: a node has one directory; add further disks with node add");
-    if (is_address)
-        a.address = argv[3];
-    if (is_replace && a.id == b.id) /* it would be found there, and then removed */
-        return ctl_usage("node replace: n%u cannot replace itself: an id is never used twice, "
-                         "give the new node another one",
-                         a.id);
-    if (!open_cmd(c))
-        return CTL_FAILED;
-    if (is_address && check_addresses(c, &a, 1, 0) != CTL_OK)
-        return CTL_FAILED;
-    if ((is_add || is_replace) &&
-        check_addresses(c, c->added.nodes, c->added.n, is_replace ? a.id : 0) != CTL_OK)
+    const struct cluster_init_node first = c->added.nodes[0];
+    if (!open_cmd(c) || check_addresses(c, c->added.nodes, c->added.n, old ? old->id : 0) != CTL_OK)
         return CTL_FAILED;
     if (c->ssh.ssh)
-        return add_by_ssh(c, is_replace ? &a : NULL);
-    if (is_replace)
-        return node_replace(c, &a, &b);
-    if (is_remove)
-        return node_remove_all(c);
-    unsigned i = 0;
-    while (strcmp(simple[i].name, verb) != 0)
-        i++;
-    return simple[i].run(c, &a);
+        return add_by_ssh(c, old);
+    return old ? node_replace(c, old, &first) : node_add(c, &first);
 }
 
-int cmd_node(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)
+int cmd_node_add(struct ctl *ctl, const char *machine, const char *zone,
+                 const struct deploy_options *ssh)
 {
-    gboolean learner = FALSE, force = FALSE;
-    struct node_cmd c = {.ctl = ctl};
-    const GOptionEntry entries[] = {
-        {"learner", 0, 0, G_OPTION_ARG_NONE, &learner,
-         "add: do not wait, and leave the node a learner", NULL},
-        {"zone", 0, 0, G_OPTION_ARG_FILENAME, &c.zone, "add, replace: the new node's zone", "NAME"},
-        DEPLOY_OPTION_ENTRIES(&c.ssh,
-         "add, replace: set up and start the node by ssh; the value is optional", "[USER@][HOST]"),
-        {"force", 0, 0, G_OPTION_ARG_NONE, &force,
-         "drain: do not wait for others to catch up; add, remove: let copies share a host or zone", NULL},
-        {NULL},
-    };
-    deploy_options_prepare(argc, argv);
-    bool parsed = ctl_parse(ctl, self, entries, &argc, &argv, 1, 1 + NODES_MAX) &&
-                  deploy_options_check(&c.ssh, "node");
-    c.learner = learner;
-    c.force = force;
-    int status = parsed ? node_verb(&c, argc, argv) : CTL_USAGE;
-    close_cmd(&c);
+    struct node_cmd c CLEANUP(close_cmd) = {ctl, .learner = given.learner, .force = given.force,
+                                            .zone = g_strdup(zone), .ssh = *ssh};
+    return parse_added(&c, "add", machine) ? add_or_replace(&c, NULL) : CTL_USAGE;
+}
+
+static int run_add(struct ctl *ctl, char **args)
+{
+    return cmd_node_add(ctl, args[0], given.zone, &given.ssh);
+}
+
+static int run_replace(struct ctl *ctl, char **args)
+{
+    struct node_cmd c CLEANUP(close_cmd) = {ctl, .zone = g_strdup(given.zone), .ssh = given.ssh};
+    struct cluster_init_node old = {0};
+    if (!parse_id(args[0], &old) || !parse_added(&c, "replace", args[1]))
+        return CTL_USAGE;
+    if (c.added.n > 1)
+        return ctl_usage("node replace: a node has one directory; add further disks with node add");
+    if (old.id == c.added.nodes[0].id) /* it would be found there, and then removed */
+        return ctl_usage("node replace: n%u cannot replace itself: an id is never used twice, "
+                         "give the new node another one",
+                         old.id);
+    return add_or_replace(&c, &old);
+}
+
+static int run_remove(struct ctl *ctl, char **args)
+{
+    struct node_cmd c CLEANUP(close_cmd) = {ctl, .force = given.force};
+    for (struct cluster_init_node node; *args; args++) {
+        if (!parse_id(*args, &node))
+            return CTL_USAGE;
+        if (ids_have(c.removed.ids, c.removed.n, node.id))
+            return ctl_usage("node remove: n%u is given twice", node.id);
+        c.removed.ids[c.removed.n++] = node.id;
+    }
+    return open_cmd(&c) ? node_remove_all(&c) : CTL_FAILED;
+}
+
+/* For the verbs that begin with the id of one node. Returns an exit status. */
+static int open_node(struct node_cmd *c, const char *id, struct cluster_init_node *ret)
+{
+    return !parse_id(id, ret) ? CTL_USAGE : open_cmd(c) ? CTL_OK : CTL_FAILED;
+}
+
+static int run_promote(struct ctl *ctl, char **args)
+{
+    struct node_cmd c CLEANUP(close_cmd) = {ctl};
+    struct cluster_init_node node = {0};
+    return open_node(&c, args[0], &node) ?: node_promote(&c, &node);
+}
+
+static int run_drain(struct ctl *ctl, char **args)
+{
+    struct node_cmd c CLEANUP(close_cmd) = {ctl};
+    struct cluster_init_node node = {0};
+    return open_node(&c, args[0], &node) ?: drain_node(ctl, c.client, node.id, given.force);
+}
+
+static int run_resume(struct ctl *ctl, char **args)
+{
+    struct node_cmd c CLEANUP(close_cmd) = {ctl};
+    struct cluster_init_node node = {0};
+    int status = open_node(&c, args[0], &node) ?: node_change(&c, MEMBER_RESUME, &node, "resume");
+    if (status == CTL_OK)
+        printf("n%u may lead groups again.\n", node.id);
     return status;
 }
+
+static int run_address(struct ctl *ctl, char **args)
+{
+    struct node_cmd c CLEANUP(close_cmd) = {ctl};
+    struct cluster_init_node node = {0};
+    const int status = open_node(&c, args[0], &node);
+    node.address = args[1];
+    return status ?: check_addresses(&c, &node, 1, 0) ?: node_address(&c, &node);
+}
+
+const struct ctl_command cmd_node = {
+    "node", "list, add, remove, replace or drain nodes",
+    "Run an interrupted command again to continue. The default --timeout is 60.",
+    CTL_OPTIONS(
+        CTL_FLAG("learner", 0, &given.learner, "Do not wait, and leave the node a learner"),
+        CTL_TEXT("zone", 0, &given.zone, "NAME", "The new node's zone"),
+        DEPLOY_OPTION_ENTRIES(&given.ssh, "Set up and start the node by ssh; the value is optional",
+                              "[USER@][HOST]"),
+        CTL_FLAG("force", 0, &given.force,
+                 "Let copies share a host or zone; to drain, do not wait for others to catch up")),
+    CTL_VERBS(
+        {"list", NULL, 0, 0, run_list, CTL_LEADER, .help = "show each node's address, role and zone"},
+        {"add", "nID=HOST:PORT[,DIR...]", 1, 1, run_add,
+         .options = "--learner --zone --ssh --mount --install --force",
+         "add a node, or a machine with a node for each disk;\n"
+         "it votes once it has caught up"},
+        {"promote", "nID", 1, 1, run_promote, .help = "make a learner that has caught up a voter"},
+        {"remove", "nID...", 1, NODES_MAX, run_remove, .options = "--force",
+         "remove nodes permanently; an id is never reused"},
+        {"replace", "nOLD nNEW=HOST:PORT", 2, 2, run_replace,
+         .options = "--zone --ssh --mount --install",
+         "add the new node and remove the old one;\n"
+         "for a new disk, give the old node's address"},
+        {"drain", "nID", 1, 1, run_drain, .options = "--force",
+         "prepare for maintenance; returns when it can stop"},
+        {"resume", "nID", 1, 1, run_resume, .help = "end the maintenance"},
+        {"address", "nID HOST:PORT", 2, 2, run_address,
+         .help = "change its address: stop it, run this, start it"}),
+};

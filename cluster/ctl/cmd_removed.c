@@ -221,37 +221,42 @@ static bool ask_nodes(struct activity_view *v, const char *path, struct msg_remo
     return true;
 }
 
-int cmd_removed(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)
+static struct {
+    gboolean json, below;
+    char *older;
+    int limit;
+} given = {.limit = LIMIT_DEFAULT};
+
+static int run_removed(struct ctl *ctl, char **args)
 {
-    gboolean as_json = FALSE, below = FALSE;
-    g_autofree char *older = NULL;
-    int limit = LIMIT_DEFAULT;
-    const GOptionEntry entries[] = {
-        {"below", 0, 0, G_OPTION_ARG_NONE, &below, "Also show what was removed below PATH", NULL},
-        {"limit", 0, 0, G_OPTION_ARG_INT, &limit, "Show the newest N records (default 50)", "N"},
-        {"older-than", 0, 0, G_OPTION_ARG_FILENAME, &older, "Leave out newer records; e.g. 2d",
-         "TIME"},
-        {"json", 'j', 0, G_OPTION_ARG_NONE, &as_json, "Print a JSON object", NULL},
-        {NULL},
-    };
-    if (!ctl_parse(ctl, self, entries, &argc, &argv, 1, 1))
-        return CTL_USAGE;
-    struct msg_removed_find q = {.below = below != FALSE, .limit = (uint32_t)limit};
-    if (argv[1][0] != '/' || strlen(argv[1]) >= PATH_MAX)
+    struct msg_removed_find q = {.below = given.below != FALSE, .limit = (uint32_t)given.limit};
+    if (args[0][0] != '/' || strlen(args[0]) >= PATH_MAX)
         return ctl_usage(
             "removed: expected a path from the filesystem's root, such as /home/ann/a.c");
-    if (limit < 1 || limit > SEARCH_LIMIT_MAX)
+    if (given.limit < 1 || given.limit > SEARCH_LIMIT_MAX)
         return ctl_usage("removed: --limit must be 1 to %d", SEARCH_LIMIT_MAX);
-    if (older && duration_parse(older, &q.older_s) < 0)
+    if (given.older && duration_parse(given.older, &q.older_s) < 0)
         return ctl_usage("removed: --older-than needs a time such as 30m, 12h or 7d");
-    g_autofree char *path = g_canonicalize_filename(argv[1] + strspn(argv[1], "/"), "/");
-    struct activity_view *v CLEANUP(activity_view_destroy) = activity_view_create(ctl, self->name);
+    g_autofree char *path = g_canonicalize_filename(args[0] + strspn(args[0], "/"), "/");
+    struct activity_view *v CLEANUP(activity_view_destroy) = activity_view_create(ctl, "removed");
     if (!v || !ask_nodes(v, path, q))
         return CTL_FAILED;
     g_autoptr(GArray) matches = g_array_new(FALSE, FALSE, sizeof(struct removed_match));
     struct findings f = {.matches = matches};
     merge_answers(v, &f);
     select_matches(&f, q.limit);
-    (as_json ? print_json : print_text)(v, &f);
+    (given.json ? print_json : print_text)(v, &f);
     return matches->len ? CTL_OK : CTL_FAILED;
 }
+
+const struct ctl_command cmd_removed = {
+    "removed",
+    "show who removed or renamed a file or directory",
+    "PATH starts at the filesystem's root, without the mount point. Its parents are found too.\n"
+    "The exit status is 0 only if a record was found.",
+    CTL_OPTIONS(CTL_FLAG("below", 0, &given.below, "Also show what was removed below PATH"),
+                CTL_NUMBER("limit", 0, &given.limit, "N", "Show the newest N records (default 50)"),
+                CTL_TEXT("older-than", 0, &given.older, "TIME", "Leave out newer records; e.g. 2d"),
+                CTL_JSON(&given.json)),
+    CTL_VERBS({NULL, "PATH", 1, 1, run_removed}),
+};

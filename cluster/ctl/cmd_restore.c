@@ -277,34 +277,33 @@ static int restore(struct ctl *ctl, const struct given *g, const char *from)
     return status;
 }
 
-int cmd_restore(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)
+static struct given given;
+
+static int run_restore(struct ctl *ctl, char **args)
 {
-    struct given g = {NULL};
-    const GOptionEntry entries[] = {
-        {"at", 0, 0, G_OPTION_ARG_FILENAME, &g.at,
-         "Restore the newest backup whose name begins with NAME", "NAME"},
-        {"key", 0, 0, G_OPTION_ARG_FILENAME, &g.key_file, "Decrypt with the key in this file",
-         "FILE"},
-        {"skip-damaged", 0, 0, G_OPTION_ARG_NONE, &g.skip_damaged,
-         "Continue past damage in the backup, and list what is missing", NULL},
-        {"rate", 0, 0, G_OPTION_ARG_FILENAME, &g.rate, "Limit in bytes per second, e.g. 50M",
-         "BYTES"},
-        {NULL},
-    };
+    struct backup_key *key CLEANUP(backup_key_destroy) = NULL;
     struct errmsg msg = {""};
-    int status = CTL_USAGE;
-    if (ctl_parse(ctl, self, entries, &argc, &argv, 1, 1) &&
-        shard_meter_parse_rate(g.rate, &g.bytes_s)) {
-        if (g.at && strcmp(argv[1], "-") == 0)
-            status = ctl_usage("restore: --at needs a directory");
-        else if (g.key_file && backup_key_load(g.key_file, &g.key, &msg) < 0)
-            status = ctl_error("restore: %s", msg.text);
-        else
-            status = restore(ctl, &g, argv[1]);
-    }
-    backup_key_destroy(g.key);
-    g_free(g.key_file);
-    g_free(g.at);
-    g_free(g.rate);
-    return status;
+    if (!shard_meter_parse_rate(given.rate, &given.bytes_s))
+        return CTL_USAGE;
+    if (given.at && strcmp(args[0], "-") == 0)
+        return ctl_usage("restore: --at needs a directory");
+    if (given.key_file && backup_key_load(given.key_file, &key, &msg) < 0)
+        return ctl_error("restore: %s", msg.text);
+    given.key = key;
+    return restore(ctl, &given, args[0]);
 }
+
+const struct ctl_command cmd_restore = {
+    "restore",
+    "restore a backup into a new cluster",
+    "The cluster must never have been mounted. Run an interrupted command again to continue.\n"
+    "The default --timeout is 60.",
+    CTL_OPTIONS(CTL_TEXT("at", 0, &given.at, "NAME",
+                         "Restore the newest backup whose name begins with NAME"),
+                CTL_TEXT("key", 0, &given.key_file, "FILE", "Decrypt with the key in this file"),
+                CTL_FLAG("skip-damaged", 0, &given.skip_damaged,
+                         "Continue past damage in the backup, and list what is missing"),
+                CTL_TEXT("rate", 0, &given.rate, "BYTES", "Limit in bytes per second, e.g. 50M")),
+    CTL_VERBS({NULL, "DIR|-", 1, 1, run_restore}),
+    .needs_explicit_conf = true,
+};

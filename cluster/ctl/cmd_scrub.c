@@ -182,33 +182,44 @@ static int wait_for_end(const struct ctl *ctl, struct client *c, struct look *l,
     return 0;
 }
 
-int cmd_scrub(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)
+static struct {
+    gboolean json, no_wait;
+} given;
+
+static int run_scrub(struct ctl *ctl, char **args)
 {
-    gboolean as_json = FALSE, no_wait = FALSE;
-    const GOptionEntry entries[] = {
-        {"json", 'j', 0, G_OPTION_ARG_NONE, &as_json, "Print one JSON object", NULL},
-        {"no-wait", 0, 0, G_OPTION_ARG_NONE, &no_wait, "Return once it has started", NULL},
-        {NULL},
-    };
-    if (!ctl_parse(ctl, self, entries, &argc, &argv, 0, 1))
-        return CTL_USAGE;
-    const bool only_show = argc > 1;
-    if (only_show && strcmp(argv[1], "status") != 0)
-        return ctl_usage("scrub: expected \"status\" or nothing, not \"%s\"", argv[1]);
-    struct client *CLEANUP(client_destroy) client = ctl_connect(ctl, true);
-    if (!client)
-        return CTL_FAILED;
     struct look CLEANUP(look_finish) l = {0};
     struct errmsg msg = {""};
-    int err = look_again(ctl, client, &l, &msg);
-    if (err == 0 && !only_show && !as_json && l.summary.state.running)
+    int err = look_again(ctl, ctl->client, &l, &msg);
+    if (err == 0 && !given.json && l.summary.state.running)
         printf("a scrub is running already; it is not started again\n");
-    if (err == 0 && !only_show)
-        err = start(ctl, client, &l, &msg);
-    if (err == 0 && !only_show && !no_wait)
-        err = wait_for_end(ctl, client, &l, as_json, &msg);
+    if (err == 0)
+        err = start(ctl, ctl->client, &l, &msg);
+    if (err == 0 && !given.no_wait)
+        err = wait_for_end(ctl, ctl->client, &l, given.json, &msg);
     if (err < 0)
         return ctl_error("scrub: %s", msg.text);
-    int status = show(ctl, client, &l, as_json);
-    return no_wait && !only_show ? CTL_OK : status;
+    int status = show(ctl, ctl->client, &l, given.json);
+    return given.no_wait ? CTL_OK : status;
 }
+
+static int run_status(struct ctl *ctl, char **args)
+{
+    struct look CLEANUP(look_finish) l = {0};
+    struct errmsg msg = {""};
+    if (look_again(ctl, ctl->client, &l, &msg) < 0)
+        return ctl_error("scrub: %s", msg.text);
+    return show(ctl, ctl->client, &l, given.json);
+}
+
+const struct ctl_command cmd_scrub = {
+    "scrub",
+    "read all stored data now, and repair a damaged replica",
+    "The nodes scrub automatically every scrub-period. This starts a scrub, unless one is\n"
+    "running, and waits for it. The exit status is 0 if all replicas are intact or repaired.",
+    CTL_OPTIONS(CTL_JSON(&given.json),
+                CTL_FLAG("no-wait", 0, &given.no_wait, "Return once it has started")),
+    CTL_VERBS({NULL, NULL, 0, 0, run_scrub, CTL_LEADER, "--json --no-wait"},
+              {"status", NULL, 0, 0, run_status, CTL_LEADER, "--json",
+               "only show the last result, and the progress of a running scrub"}),
+};

@@ -21,15 +21,33 @@
  * which would push other mounts' records out, and only its last one counts. */
 #define NAMESAKES_MAX 64
 
-static int list(const struct session_list *s, bool timed_out, bool as_json)
+static struct {
+    gboolean json, timed_out, continues;
+} given;
+
+/* False: the error was printed. */
+static bool ask_sessions(const struct ctl *ctl, bool with_timed_out, struct session_list *ret)
 {
+    const unsigned timeout_ms = ctl->timeout_s * 1000;
+    struct errmsg msg = {""};
+    if (session_list_ask(ctl->client, timeout_ms, ret, &msg) < 0 ||
+        (with_timed_out && session_list_ask_timed_out(ctl->client, timeout_ms, ret, &msg) < 0))
+        return ctl_error("session: %s", msg.text), false;
+    return true;
+}
+
+static int run_list(struct ctl *ctl, char **args)
+{
+    struct session_list s CLEANUP(session_list_finish) = {0};
     struct json j;
+    if (!ask_sessions(ctl, given.timed_out, &s))
+        return CTL_FAILED;
     json_init(&j);
-    if (as_json)
-        (timed_out ? session_list_timed_out_json : session_list_json)(s, &j);
+    if (given.json)
+        (given.timed_out ? session_list_timed_out_json : session_list_json)(&s, &j);
     else
-        (timed_out ? session_list_timed_out_text : session_list_text)(s, j.text);
-    printf(as_json ? "%s\n" : "%s", j.text->str);
+        (given.timed_out ? session_list_timed_out_text : session_list_text)(&s, j.text);
+    printf(given.json ? "%s\n" : "%s", j.text->str);
     json_finish(&j);
     return CTL_OK;
 }
@@ -240,22 +258,23 @@ static void warn_of_no_fence(const struct session_seen *s)
                         ", or a node with raftfsctl node remove");
 }
 
-static int evict(struct ctl *ctl, struct client *c, const struct session_list *all,
-                 const char *which, bool continues)
+static int run_evict(struct ctl *ctl, char **args)
 {
-    const struct session_seen *s = find(all, which);
+    struct session_list all CLEANUP(session_list_finish) = {0};
+    const struct session_seen *s = ask_sessions(ctl, true, &all) ? find(&all, args[0]) : NULL;
     if (!s)
         return CTL_FAILED;
-    const bool timed_out = find_timed_out(all, s->id, NULL);
+    const bool timed_out = find_timed_out(&all, s->id, NULL);
     struct eviction e = {.ctl = ctl,
-                         .client = c,
+                         .client = ctl->client,
                          .session = s,
-                         .by_name = is_called(s->name, which),
-                         .fences = !continues && is_mount(s) && client_level(c) >= LEVEL_11,
+                         .by_name = is_called(s->name, args[0]),
+                         .fences = !given.continues && is_mount(s) &&
+                                   client_level(ctl->client) >= LEVEL_11,
                          .was_live = !timed_out};
-    if (!continues && !e.fences)
+    if (!given.continues && !e.fences)
         warn_of_no_fence(s);
-    int err = evict_timed_out(&e, all);
+    int err = evict_timed_out(&e, &all);
     if (err == 0)
         err = evict_session(&e, s->id);
     if (err == 0 && !e.was_live)
@@ -272,53 +291,39 @@ static int evict(struct ctl *ctl, struct client *c, const struct session_list *a
 }
 
 /* By the time of the newest loss, not by this machine's clock: a later one is reported again. */
-static int dismiss(const struct ctl *ctl, struct client *c, const struct delegation_list *l)
+static int run_dismiss(struct ctl *ctl, char **args)
 {
+    struct session_list s CLEANUP(session_list_finish) = {0};
+    if (!ask_sessions(ctl, false, &s))
+        return CTL_FAILED;
+    const struct delegation_list *l = &s.delegations;
     uint64_t deadline_ns = clock_mono_ns() + ctl->timeout_s * UINT64_C(1000000000), newest = 0;
     struct errmsg msg = {""};
     uint8_t value[8];
     for (size_t i = 0; i < l->n_losses; i++)
         newest = MAX(newest, l->losses[i].time);
     put_le64(value, newest);
-    if (newest > 0 &&
-        record_put(c, LOSS_DISMISSED_RECORD, bytes_of(value, sizeof(value)), deadline_ns, &msg) < 0)
+    if (newest > 0 && record_put(ctl->client, LOSS_DISMISSED_RECORD, bytes_of(value, sizeof(value)),
+                                 deadline_ns, &msg) < 0)
         return ctl_error("session dismiss: %s", msg.text);
     puts(newest > 0 ? "dismissed the reports of possible losses" : "no loss is reported");
     return CTL_OK;
 }
 
-int cmd_session(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)
-{
-    gboolean as_json = FALSE, timed_out = FALSE, continues = FALSE;
-    const GOptionEntry entries[] = {
-        {"json", 'j', 0, G_OPTION_ARG_NONE, &as_json, "list: print a JSON array", NULL},
-        {"timed-out", 0, 0, G_OPTION_ARG_NONE, &timed_out,
-         "list: show the sessions that have timed out instead", NULL},
-        {"continue", 0, 0, G_OPTION_ARG_NONE, &continues,
-         "evict: let the mount go on changing files", NULL},
-        {NULL},
-    };
-    if (!ctl_parse(ctl, self, entries, &argc, &argv, 1, 2))
-        return CTL_USAGE;
-    bool lists = strcmp(argv[1], "list") == 0 && argc == 2;
-    bool dismisses = strcmp(argv[1], "dismiss") == 0 && argc == 2;
-    if (!lists && !dismisses && !(strcmp(argv[1], "evict") == 0 && argc == 3))
-        return ctl_usage(
-            "session: expected list, or evict and a session's number or name, or dismiss");
-    if (timed_out && !lists)
-        return ctl_usage("session: --timed-out is an option of list");
-    if (continues && (lists || dismisses))
-        return ctl_usage("session: --continue is an option of evict");
-    struct client *CLEANUP(client_destroy) c = ctl_connect(ctl, true);
-    struct session_list s CLEANUP(session_list_finish) = {0};
-    struct errmsg msg = {""};
-    if (!c)
-        return CTL_FAILED;
-    if (session_list_ask(c, ctl->timeout_s * 1000, &s, &msg) < 0)
-        return ctl_error("session: %s", msg.text);
-    if (dismisses)
-        return dismiss(ctl, c, &s.delegations);
-    if ((timed_out || !lists) && session_list_ask_timed_out(c, ctl->timeout_s * 1000, &s, &msg) < 0)
-        return ctl_error("session: %s", msg.text);
-    return lists ? list(&s, timed_out, as_json) : evict(ctl, c, &s, argv[2], continues);
-}
+const struct ctl_command cmd_session = {
+    "session",
+    "list mounts, or end the session of one",
+    .options = CTL_OPTIONS(
+        CTL_FLAG("json", 'j', &given.json, "Print a JSON array"),
+        CTL_FLAG("timed-out", 0, &given.timed_out,
+                 "Show those that have timed out, which evict can still fence"),
+        CTL_FLAG("continue", 0, &given.continues, "Let the mount go on changing files")),
+    .verbs =
+        CTL_VERBS({"list", NULL, 0, 0, run_list, CTL_LEADER, "--json --timed-out",
+                   "show each session's start, address and name, and if it is slow"},
+                  {"evict", "ID|NAME", 1, 1, run_evict, CTL_LEADER, "--continue",
+                   "fence a mount: it loses its locks and unflushed writes,\n"
+                   "and refuses changes until it is resumed"},
+                  {"dismiss", NULL, 0, 0, run_dismiss, CTL_LEADER,
+                   .help = "end health's reports that a write-back mount may have lost changes"}),
+};

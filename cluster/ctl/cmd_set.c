@@ -224,35 +224,47 @@ static int parse_value(enum setting key, const char *typed, GString *out, struct
     return err < 0 ? err : setting_parse(key, bytes_str(out->str), &value, msg);
 }
 
-int cmd_set(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)
+static gboolean json_given;
+
+static int run_set(struct ctl *ctl, char **args)
 {
-    gboolean as_json = FALSE;
-    const GOptionEntry entries[] = {
-        {"json", 'j', 0, G_OPTION_ARG_NONE, &as_json, "Print one JSON object", NULL},
-        {NULL},
-    };
-    if (!ctl_parse(ctl, self, entries, &argc, &argv, 0, 2))
-        return CTL_USAGE;
-    const bool has_key = argc > 1, has_value = argc > 2;
+    const bool has_key = args[0], has_value = has_key && args[1];
     g_autoptr(GString) value = g_string_new(NULL);
     struct errmsg msg = {""};
     enum setting key = SETTING_JOBS;
-    if ((has_key && setting_find(argv[1], &key, &msg) < 0) ||
-        (has_value && parse_value(key, argv[2], value, &msg) < 0))
+    if ((has_key && setting_find(args[0], &key, &msg) < 0) ||
+        (has_value && parse_value(key, args[1], value, &msg) < 0))
         return ctl_usage("set: %s", msg.text);
 
-    struct client *CLEANUP(client_destroy) c = ctl_connect(ctl, true);
-    if (!c)
+    if (!ctl_open(ctl))
         return CTL_FAILED;
     struct arena a CLEANUP(arena_finish) = {0};
     struct setting_list list = {0};
     list.values[key] = bytes_str(value->str);
-    int err = has_value ? setting_put(c, key, list.values[key], deadline_of(ctl), &msg)
-                        : setting_list_ask(c, deadline_of(ctl), &a, &list, &msg);
+    int err = has_value ? setting_put(ctl->client, key, list.values[key], deadline_of(ctl), &msg)
+                        : setting_list_ask(ctl->client, deadline_of(ctl), &a, &list, &msg);
     if (err == -ERR_DENIED)
         return ctl_error("set: only an administrator may do that: use admin.conf");
     if (err < 0)
         return ctl_error("set: %s", msg.text);
-    show(ctl, c, &list, has_key ? &key : NULL, as_json);
+    show(ctl, ctl->client, &list, has_key ? &key : NULL, json_given);
     return CTL_OK;
 }
+
+const struct ctl_command cmd_set = {
+    "set",
+    "show the settings, or change one on all nodes",
+    "A setting applies at once, and overrides the nodes' files. The VALUE default removes it.\n"
+    "set jobs all|off|USER,@GROUP...    who may run jobs, and so commands on the nodes\n"
+    "set job-access none|all|network|'LIST'\n"
+    "                                   what commands may use there: 'network /apps /scratch:rw'\n"
+    "set heal-after DURATION|never      when the replicas of a node that is down are rebuilt\n"
+    "set snapshot-rate SIZE|auto        bandwidth of repairs and moves, per second\n"
+    "set scrub-period DURATION|never    how often all data is verified\n"
+    "set scrub-rate SIZE                disk bandwidth of a scrub, per second\n"
+    "set scrub-max-age DURATION|never   health is degraded if the last good scrub is older\n"
+    "set backup-max-age DURATION|never  the same for the last good backup\n"
+    "set removed-keep DURATION|0        how long removals stay on record",
+    CTL_OPTIONS(CTL_JSON(&json_given)),
+    CTL_VERBS({NULL, "[KEY [VALUE]]", 0, 2, run_set}),
+};

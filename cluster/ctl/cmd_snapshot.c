@@ -6,7 +6,6 @@
 #include "cluster/base/clock.h"
 #include "cluster/base/level.h"
 #include "cluster/base/text/key_text.h"
-#include "cluster/base/text/nearest.h"
 #include "cluster/client/snapshots.h"
 #include "cluster/ctl/activity_view.h"
 #include "cluster/ctl/commands.h"
@@ -17,53 +16,51 @@
 
 #define UNCHANGED UINT_MAX
 
+static struct {
+    gboolean json, dry_run;
+} given;
+
 /* One run of a verb. It fills `json` and `text`, and one of them is printed. */
 struct job {
     struct ctl *ctl;
     char **args; /* behind the verb */
     int n_args;
-    bool dry_run;
-    struct client *client;
     struct snapshot_list list;
     struct json json;
     GString *text;
 };
 
-/* Connects and fetches the list of snapshots. On failure, prints the error and returns false. */
-static bool connect_and_list(struct job *j)
+/* Fetches the list of snapshots. On failure, prints the error and returns false. */
+static bool fetch_list(struct job *j)
 {
     struct errmsg msg;
-    j->client = ctl_connect(j->ctl, true);
-    if (!j->client)
-        return false;
-    if (snapshots_list(j->client, j->ctl->timeout_s * 1000, NULL, &j->list.catalog, &msg) == 0)
+    if (snapshots_list(j->ctl->client, j->ctl->timeout_s * 1000, NULL, &j->list.catalog, &msg) == 0)
         return true;
     (void)ctl_error("snapshot: %s", msg.text);
     return false;
 }
 
-static int run_take(struct job *j)
+static int job_take(struct job *j)
 {
     struct snapshot_info s;
     struct errmsg msg;
     if (snapshot_name_check(bytes_str(j->args[0]), SNAPSHOT_MANUAL, &msg) < 0)
         return ctl_usage("snapshot take: %s", msg.text);
-    j->client = ctl_connect(j->ctl, true);
-    if (!j->client)
+    if (!ctl_open(j->ctl))
         return CTL_FAILED;
-    if (snapshots_take(j->client, j->args[0], SNAPSHOT_MANUAL, NULL, &s, &msg) < 0)
+    if (snapshots_take(j->ctl->client, j->args[0], SNAPSHOT_MANUAL, NULL, &s, &msg) < 0)
         return ctl_error("snapshot take: %s", msg.text);
     g_string_append_printf(j->text, "took snapshot %s\n", s.name);
     snapshot_json(&s, NULL, &j->json);
     return CTL_OK;
 }
 
-static int run_list(struct job *j)
+static int job_list(struct job *j)
 {
     struct survey s;
-    if (!connect_and_list(j))
+    if (!fetch_list(j))
         return CTL_FAILED;
-    survey_take(j->client, ctl_survey_ms(j->ctl), &s);
+    survey_take(j->ctl->client, ctl_survey_ms(j->ctl), &s);
     j->list.held_bytes = snapshots_held_bytes(&s.groups);
     survey_finish(&s);
     snapshot_list_text(&j->list, j->text);
@@ -89,13 +86,13 @@ static void add_owner(struct job *j, const struct snapshot_owner *o)
     json_close(&j->json, '}');
 }
 
-static int run_usage(struct job *j)
+static int job_usage(struct job *j)
 {
     g_autoptr(GArray) owners = g_array_new(FALSE, FALSE, sizeof(struct snapshot_owner));
     struct errmsg msg;
-    if (!connect_and_list(j) || !ctl_has_level(j->ctl, j->client, LEVEL_11, "snapshot usage"))
+    if (!fetch_list(j) || !ctl_has_level(j->ctl, j->ctl->client, LEVEL_11, "snapshot usage"))
         return CTL_FAILED;
-    if (snapshot_owners(j->client, &j->list.catalog, owners, &msg) < 0)
+    if (snapshot_owners(j->ctl->client, &j->list.catalog, owners, &msg) < 0)
         return ctl_error("snapshot usage: %s", msg.text);
     if (owners->len > 0)
         g_string_append_printf(j->text, "%-16s %9s  %s\n", "USER", "HELD", "MOST IN");
@@ -133,29 +130,29 @@ static unsigned choose(const struct job *j, uint64_t ret_numbers[SNAPSHOTS_MAX])
     return n;
 }
 
-static int run_remove(struct job *j)
+static int job_remove(struct job *j)
 {
     uint64_t numbers[SNAPSHOTS_MAX], bytes = 0;
     char size[SIZE_TEXT];
     struct errmsg msg;
-    unsigned n = connect_and_list(j) ? choose(j, numbers) : 0;
+    unsigned n = fetch_list(j) ? choose(j, numbers) : 0;
     if (n == 0)
         return CTL_FAILED;
-    if (j->dry_run && snapshots_usage(j->client, numbers, n, NULL, &bytes, &msg) < 0)
+    if (given.dry_run && snapshots_usage(j->ctl->client, numbers, n, NULL, &bytes, &msg) < 0)
         return ctl_error("snapshot remove: %s", msg.text);
     json_open(&j->json, NULL, '{');
-    json_bool(&j->json, "dry_run", j->dry_run);
+    json_bool(&j->json, "dry_run", given.dry_run);
     json_open(&j->json, "snapshots", '[');
     for (unsigned i = 0; i < n; i++) {
         const struct snapshot_info *s = snapshot_by_number(&j->list.catalog, numbers[i]);
-        if (!j->dry_run && snapshots_remove(j->client, s->number, NULL, &msg) < 0)
+        if (!given.dry_run && snapshots_remove(j->ctl->client, s->number, NULL, &msg) < 0)
             return ctl_error("snapshot remove: %s: %s", s->name, msg.text);
-        g_string_append_printf(j->text, "%s snapshot %s\n", j->dry_run ? "would remove" : "removed",
-                               s->name);
+        g_string_append_printf(j->text, "%s snapshot %s\n",
+                               given.dry_run ? "would remove" : "removed", s->name);
         snapshot_json(s, NULL, &j->json);
     }
     json_close(&j->json, ']');
-    if (j->dry_run) {
+    if (given.dry_run) {
         g_string_append_printf(j->text, "that would free up to %s on each replica\n",
                                size_text(bytes, size));
         json_number(&j->json, "freed_bytes", bytes);
@@ -203,19 +200,19 @@ static int store_schedule(const struct job *j, const struct snapshot_schedule *s
         return ctl_error("snapshot schedule: that would keep %u snapshots; the limit is %d",
                          snapshot_schedule_sum(s), SNAPSHOT_SCHEDULED_MAX);
     snapshot_schedule_encode(&e, s);
-    int err = record_put(j->client, SNAPSHOT_SCHEDULE_RECORD, enc_view(&e),
+    int err = record_put(j->ctl->client, SNAPSHOT_SCHEDULE_RECORD, enc_view(&e),
                          clock_mono_ns() + j->ctl->timeout_s * UINT64_C(1000000000), &msg);
     if (err == -ERR_DENIED)
         return ctl_error("snapshot schedule: only an administrator may change it: use admin.conf");
     return err < 0 ? ctl_error("snapshot schedule: %s", msg.text) : CTL_OK;
 }
 
-static int run_schedule(struct job *j)
+static int job_schedule(struct job *j)
 {
     struct snapshot_schedule change, *s = &j->list.catalog.schedule;
     if (parse_schedule(j, &change) != CTL_OK)
         return CTL_USAGE;
-    if (!connect_and_list(j))
+    if (!ctl_open(j->ctl) || !fetch_list(j))
         return CTL_FAILED;
     for (unsigned p = 0; p < PERIODS; p++)
         if (change.keep[p] != UNCHANGED)
@@ -230,64 +227,60 @@ static int run_schedule(struct job *j)
 
 /* --- the command ------------------------------------------------------------------------------ */
 
-static const struct verb {
-    const char *name, *arguments;
-    int least, most;
-    int (*run)(struct job *j);
-} verbs[] = {
-    {"take", " NAME", 1, 1, run_take},
-    {"list", "", 0, 0, run_list},
-    {"usage", "", 0, 0, run_usage},
-    {"remove", " [--dry-run] NAME...", 1, INT_MAX, run_remove},
-    {"schedule", " [PERIOD=N... | off]", 0, PERIODS, run_schedule},
-};
-
-/* If `word` is no known verb, prints an error and returns NULL. */
-static const struct verb *find_verb(const char *word)
+static int run_job(struct ctl *ctl, char **args, int (*work)(struct job *j))
 {
-    const char *names[ARRAY_LEN(verbs) + 1] = {NULL};
-    for (size_t i = 0; i < ARRAY_LEN(verbs); i++) {
-        if (strcmp(word, verbs[i].name) == 0)
-            return &verbs[i];
-        names[i] = verbs[i].name;
-    }
-    const char *near = nearest_name(word, names);
-    if (near)
-        (void)ctl_usage("snapshot: unknown verb \"%s\": did you mean %s?", word, near);
-    else
-        (void)ctl_usage("snapshot: expected take, list, usage, remove or schedule, not \"%s\"",
-                        word);
-    return NULL;
-}
-
-int cmd_snapshot(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)
-{
-    gboolean as_json = FALSE, dry_run = FALSE;
-    const GOptionEntry entries[] = {
-        {"json", 'j', 0, G_OPTION_ARG_NONE, &as_json, "Print one JSON object", NULL},
-        {"dry-run", 0, 0, G_OPTION_ARG_NONE, &dry_run, "remove: only show how much it would free",
-         NULL},
-        {NULL},
-    };
-    if (!ctl_parse(ctl, self, entries, &argc, &argv, 1, INT_MAX - 1))
-        return CTL_USAGE;
-    const struct verb *verb = find_verb(argv[1]);
-    if (!verb)
-        return CTL_USAGE;
-    int first = argc > 2 && strcmp(argv[2], "--") == 0 ? 3 : 2, n_args = argc - first;
-    if (n_args < verb->least || n_args > verb->most || (dry_run && verb->run != run_remove))
-        return ctl_usage("usage: raftfsctl snapshot %s%s", verb->name, verb->arguments);
-
     g_autoptr(GString) text = g_string_new(NULL);
-    struct job j = {ctl, argv + first, n_args, dry_run, .text = text};
+    struct job j = {ctl, args, (int)g_strv_length(args), .text = text};
     json_init(&j.json);
-    int status = verb->run(&j);
-    if (!as_json)
+    int status = work(&j);
+    if (!given.json)
         fputs(text->str, stdout);
     else if (status == CTL_OK)
         printf("%s\n", j.json.text->str);
     json_finish(&j.json);
-    if (j.client)
-        client_destroy(j.client);
     return status;
 }
+
+static int run_take(struct ctl *ctl, char **args)
+{
+    return run_job(ctl, args, job_take);
+}
+
+static int run_list(struct ctl *ctl, char **args)
+{
+    return run_job(ctl, args, job_list);
+}
+
+static int run_usage(struct ctl *ctl, char **args)
+{
+    return run_job(ctl, args, job_usage);
+}
+
+static int run_remove(struct ctl *ctl, char **args)
+{
+    return run_job(ctl, args, job_remove);
+}
+
+static int run_schedule(struct ctl *ctl, char **args)
+{
+    return run_job(ctl, args, job_schedule);
+}
+
+const struct ctl_command cmd_snapshot = {
+    "snapshot",
+    "take, list, remove and schedule snapshots",
+    .options = CTL_OPTIONS(CTL_JSON(&given.json), CTL_FLAG("dry-run", 0, &given.dry_run,
+                                                           "Only show how much it would free")),
+    .verbs =
+        CTL_VERBS({"take", "NAME", 1, 1, run_take, .options = "--json",
+                   "take one of all files; users find it in DIR/.snap/NAME"},
+                  {"list", NULL, 0, 0, run_list, CTL_LEADER, "--json",
+                   "list them, and show how much space they hold together"},
+                  {"usage", NULL, 0, 0, run_usage, CTL_LEADER, "--json",
+                   "show whose removed or overwritten data they hold"},
+                  {"remove", "NAME...", 1, INT_MAX, run_remove, CTL_LEADER, "--json --dry-run",
+                   "remove them; none if a name is unknown"},
+                  {"schedule", "[PERIOD=N... | off]", 0, PERIODS, run_schedule, .options = "--json",
+                   "show the schedule, or keep the last N hourly, daily,\n"
+                   "weekly or monthly snapshots; e.g. hourly=24 daily=30"}),
+};

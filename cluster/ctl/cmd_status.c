@@ -4,22 +4,28 @@
 #include "cluster/ctl/commands.h"
 #include "cluster/ctl/ctl_survey.h"
 
-int cmd_status(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)
+static gboolean json_given;
+
+static int run_status(struct ctl *ctl, char **args)
 {
-    gboolean as_json = FALSE;
     struct survey s;
-    int status = ctl_survey(ctl, self, argc, argv, &as_json, &s);
-    if (status != CTL_OK)
-        return status;
+    survey_take(ctl->client, ctl_survey_ms(ctl), &s);
     struct json j;
     json_init(&j);
-    if (as_json)
+    if (json_given)
         survey_json(&s, &j);
     else
         survey_text(&s, j.text);
-    printf(as_json ? "%s\n" : "%s", j.text->str);
+    printf(json_given ? "%s\n" : "%s", j.text->str);
     json_finish(&j);
-    status = survey_well(&s) ? CTL_OK : CTL_FAILED;
-    ctl_survey_end(&s);
+    const int status = survey_well(&s) ? CTL_OK : CTL_FAILED;
+    survey_finish(&s);
     return status;
 }
+
+const struct ctl_command cmd_status = {
+    "status", "show members, leader, terms, indexes and lag",
+    "Queries every node. The exit status is 0 only if each group has a leader with a quorum.",
+    CTL_OPTIONS(CTL_JSON(&json_given)),
+    CTL_VERBS({.run = run_status, .connection = CTL_ANY_NODE}),
+};

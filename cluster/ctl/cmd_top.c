@@ -130,16 +130,11 @@ static void print_table(struct activity_view *v, const GArray *lines)
     activity_view_warn(v);
 }
 
-int cmd_top(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)
+static gboolean json_given;
+
+static int run_top(struct ctl *ctl, char **args)
 {
-    gboolean as_json = FALSE;
-    const GOptionEntry entries[] = {
-        {"json", 'j', 0, G_OPTION_ARG_NONE, &as_json, "Print a JSON object", NULL},
-        {NULL},
-    };
-    if (!ctl_parse(ctl, self, entries, &argc, &argv, 0, 0))
-        return CTL_USAGE;
-    struct activity_view *v CLEANUP(activity_view_destroy) = activity_view_create(ctl, self->name);
+    struct activity_view *v CLEANUP(activity_view_destroy) = activity_view_create(ctl, "top");
     struct enc question CLEANUP(enc_finish) = {0};
     enc_activity_top(&question, &(struct msg_activity_top){0});
     if (!v || !activity_view_ask(v, MSG_activity_top, enc_view(&question), MSG_activity_loads))
@@ -148,6 +143,14 @@ int cmd_top(struct ctl *ctl, const struct ctl_command *self, int argc, char **ar
     g_autoptr(GArray) lines = g_array_new(FALSE, FALSE, sizeof(struct line));
     g_hash_table_foreach(loads, add_lines, lines);
     g_array_sort(lines, heaviest_first);
-    (as_json ? print_json : print_table)(v, lines);
+    (json_given ? print_json : print_table)(v, lines);
     return CTL_OK;
 }
+
+const struct ctl_command cmd_top = {
+    "top",
+    "show which machines, users and processes make the load",
+    "Prints the rates of the last 5 seconds, once. Use watch(1) to repeat it.",
+    CTL_OPTIONS(CTL_JSON(&json_given)),
+    CTL_VERBS({.run = run_top}),
+};

@@ -6,7 +6,6 @@
 #include "cluster/client/query.h"
 #include "cluster/ctl/commands.h"
 #include "cluster/ctl/ctl_survey.h"
-#include "cluster/ctl/join/deploy.h"
 #include "cluster/ctl/roll/claim.h"
 #include "cluster/ctl/roll/roll.h"
 #include "cluster/survey/records.h"
@@ -212,15 +211,18 @@ static void print_text(const struct upgrade *u)
         print_jobs(u);
 }
 
-static int roll(struct ctl *ctl, const struct roll_options *o, bool as_json)
+static struct {
+    gboolean json, break_locks;
+    char *ssh, **install;
+} given;
+
+static int run_roll(struct ctl *ctl, char **args)
 {
-    const char *ssh = o->user;
+    const char *ssh = given.ssh;
     if (!ssh || (ssh[0] && (ssh[0] == '@' || !g_str_has_suffix(ssh, "@"))))
         return ctl_usage(
             "upgrade roll: expected --ssh or --ssh=USER@; the hosts are those of the nodes");
-    if (as_json)
-        return ctl_usage("upgrade roll: it has no --json");
-    return roll_cluster(ctl, o);
+    return roll_cluster(ctl, &(struct roll_options){ssh, given.install, given.break_locks});
 }
 
 /* A leader that waits below the floor will do. */
@@ -234,50 +236,27 @@ static bool reach_leader(const struct ctl *ctl, struct client *c)
     return false;
 }
 
-int cmd_upgrade(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)
+/* Takes the step, which is hold, finish or NULL, and prints the level. */
+static int step_and_report(struct ctl *ctl, int (*step)(struct upgrade *u, struct errmsg *msg))
 {
-    gboolean as_json = FALSE, break_locks = FALSE;
-    g_autofree char *ssh = NULL;
-    g_auto(GStrv) install = NULL;
-    const GOptionEntry entries[] = {
-        {"json", 'j', 0, G_OPTION_ARG_NONE, &as_json, "Print one JSON object", NULL},
-        {"ssh", 0, 0, G_OPTION_ARG_FILENAME, &ssh,
-         "roll: log in to the nodes' machines; the value is optional", "USER@"},
-        {"install", 0, 0, G_OPTION_ARG_FILENAME_ARRAY, &install,
-         "roll: install this archive (default: this machine's), even over meson's", "ARCHIVE"},
-        {"break-guest-locks", 0, 0, G_OPTION_ARG_NONE, &break_locks,
-         "roll: restart a node even if its guests then lose locks, or are too old for it", NULL},
-        {NULL},
-    };
-    deploy_options_prepare(argc, argv);
-    if (!ctl_parse(ctl, self, entries, &argc, &argv, 0, 1))
-        return CTL_USAGE;
-    if (argc > 1 && g_str_equal(argv[1], "roll"))
-        return roll(ctl, &(struct roll_options){ssh, install, break_locks}, as_json);
-    if (ssh || install || break_locks)
-        return ctl_usage("upgrade: these options are for upgrade roll");
-    const bool holds = argc > 1 && g_str_equal(argv[1], "hold");
-    const bool finishes = argc > 1 && g_str_equal(argv[1], "finish");
-    if (argc > 1 && !holds && !finishes)
-        return ctl_usage("upgrade: expected roll, hold, finish or nothing, not \"%s\"", argv[1]);
-    struct client *CLEANUP(client_destroy) client = ctl_connect(ctl, false);
-    if (!client || !reach_leader(ctl, client))
+    const bool finishes = step == finish;
+    if (!reach_leader(ctl, ctl->client))
         return CTL_FAILED;
 
     const unsigned timeout_s = finishes && !ctl->timeout_given ? FINISH_TIMEOUT_S : ctl->timeout_s;
-    struct upgrade u = {.client = client, .survey_ms = ctl_survey_ms(ctl)};
+    struct upgrade u = {.client = ctl->client, .survey_ms = ctl_survey_ms(ctl)};
     struct errmsg msg = {""};
     int err = 0;
     look(&u);
     u.deadline_ns = clock_mono_ns() + timeout_s * UINT64_C(1000000000);
     if (u.level.level == 0)
         err = errmsg_set(&msg, -ERR_UNREACHABLE, "no node answers; see raftfsctl health");
-    else if (holds || finishes)
-        err = holds ? hold(&u, &msg) : finish(&u, &msg);
-    if (holds && err == 0 && u.level.level == LEVEL_NEWEST)
+    else if (step)
+        err = step(&u, &msg);
+    if (step == hold && err == 0 && u.level.level == LEVEL_NEWEST)
         (void)ctl_error("warning: the cluster is at this version's feature level already, so the "
                         "hold only matters for the next upgrade");
-    if (as_json)
+    if (given.json)
         print_json(&u.level);
     else if (err == 0 || finishes)
         print_text(&u);
@@ -285,3 +264,41 @@ int cmd_upgrade(struct ctl *ctl, const struct ctl_command *self, int argc, char 
     (void)fflush(stdout);
     return err < 0 ? ctl_error("upgrade: %s", msg.text) : CTL_OK;
 }
+
+static int run_show(struct ctl *ctl, char **args)
+{
+    return step_and_report(ctl, NULL);
+}
+
+static int run_hold(struct ctl *ctl, char **args)
+{
+    return step_and_report(ctl, hold);
+}
+
+static int run_finish(struct ctl *ctl, char **args)
+{
+    return step_and_report(ctl, finish);
+}
+
+const struct ctl_command cmd_upgrade = {
+    "upgrade",
+    "upgrade the nodes, and keep a way back or end that",
+    "Without a verb, shows the feature level and what keeps it from rising.",
+    CTL_OPTIONS(
+        CTL_JSON(&given.json),
+        {"ssh", 0, G_OPTION_FLAG_OPTIONAL_ARG, G_OPTION_ARG_FILENAME, &given.ssh,
+         "Log in to the nodes' machines; the value is optional", "USER@"},
+        {"install", 0, G_OPTION_FLAG_OPTIONAL_ARG, G_OPTION_ARG_FILENAME_ARRAY, &given.install,
+         "Install this archive (default: this machine's), even over meson's", "ARCHIVE"},
+        CTL_FLAG("break-guest-locks", 0, &given.break_locks,
+                 "Restart a node even if its guests then lose locks, or are too old for it")),
+    CTL_VERBS({NULL, NULL, 0, 0, run_show, CTL_ANY_NODE, "--json"},
+              {"roll", "--ssh[=USER@]", 0, 0, run_roll,
+               .options = "--ssh --install --break-guest-locks",
+               "install an archive on all nodes' machines, and restart one\n"
+               "node at a time; run it again after an interruption"},
+              {"hold", NULL, 0, 0, run_hold, CTL_ANY_NODE, "--json",
+               "keep the level; best before the first node is upgraded"},
+              {"finish", NULL, 0, 0, run_finish, CTL_ANY_NODE, "--json",
+               "let it rise, and wait for that; the default --timeout is 60"}),
+};

@@ -13,29 +13,6 @@ unsigned ctl_survey_ms(const struct ctl *ctl)
     return MIN(ctl->timeout_s, TIMEOUT_S) * 1000;
 }
 
-int ctl_survey(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv,
-               gboolean *ret_json, struct survey *ret)
-{
-    const GOptionEntry entries[] = {
-        {"json", 'j', 0, G_OPTION_ARG_NONE, ret_json, "Print one JSON object", NULL},
-        {NULL},
-    };
-    if (!ctl_parse(ctl, self, entries, &argc, &argv, 0, 0))
-        return CTL_USAGE;
-    struct client *c = ctl_connect(ctl, false);
-    if (!c)
-        return CTL_FAILED;
-    survey_take(c, ctl_survey_ms(ctl), ret);
-    return CTL_OK;
-}
-
-void ctl_survey_end(struct survey *s)
-{
-    struct client *c = s->client;
-    survey_finish(s);
-    client_destroy(c);
-}
-
 bool ctl_survey_gains(const struct survey *s, GArray *trends)
 {
     g_autoptr(GArray) all = unready_find(&s->groups);

@@ -82,33 +82,14 @@ static void keep_local_zones(const struct zones *all, const struct node_list *li
             zones_add(&p->zones, all->nodes[i], bytes_str(all->names[i]));
 }
 
-static void add_option(GPtrArray *words, const char *name, const char *value)
-{
-    if (value)
-        g_ptr_array_add(words, g_strdup_printf("--%s=%s", name, value));
-}
-
 static int add_machine(const struct ctl *ctl, const struct deploy_options *options, const char *dir,
                        const struct addition *a)
 {
-    static const struct ctl_command node = {"node", "", ""};
     g_autofree char *conf = g_build_filename(dir, "admin.conf", NULL);
     struct ctl admin = {.conf = conf,
                         .timeout_given = true,
                         .timeout_s = ctl->timeout_given ? ctl->timeout_s : CATCH_UP_S};
-    g_autoptr(GPtrArray) words = g_ptr_array_new_with_free_func(g_free);
-    g_ptr_array_add(words, g_strdup("node"));
-    g_ptr_array_add(words, g_strdup("add"));
-    g_ptr_array_add(words, g_strdup(a->text));
-    add_option(words, "zone", a->zone);
-    add_option(words, "ssh", options->ssh);
-    add_option(words, "mount", options->mount);
-    for (char **archive = options->install; archive && *archive; archive++)
-        add_option(words, "install", *archive);
-    g_ptr_array_add(words, NULL);
-    /* Parsing drops words from its array. */
-    g_autofree char **argv = g_memdup2(words->pdata, words->len * sizeof(char *));
-    return cmd_node(&admin, &node, (int)words->len - 1, argv);
+    return cmd_node_add(&admin, a->text, a->zone, options);
 }
 
 int init_from_ssh(const struct ctl *ctl, const struct deploy_options *options,

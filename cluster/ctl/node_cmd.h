@@ -22,7 +22,7 @@ struct node_cmd {
     char *zone;             /* of those added; NULL: none */
     struct leavers removed; /* by `node remove` or `node replace` */
     enum vacate_mode vacate;
-    struct deploy_options ssh;
+    struct deploy_options ssh; /* borrowed */
     struct deploy *machine; /* of those added, once it has passed its check; NULL without --ssh */
     bool full;              /* the one that was added got no vote: group 0 or its zone has enough */
 };

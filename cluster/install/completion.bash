@@ -48,7 +48,7 @@ _raftfsctl() {
     done
     [[ $i == "$COMP_CWORD" && ${words[0]} != *[!a-z]* ]] || return
     case $cur:${#words[@]}:${words[0]} in
-    -*) all=$(_raftfs_options raftfsctl "${words[@]:0:1}") ;;
+    -*) all=$(_raftfs_options raftfsctl "${words[@]:0:2}") ;;
     *:0: | *:1:help) all=$(_raftfsctl_commands) ;;
     *:1:*) all=$(_raftfsctl_verbs "${words[0]}") ;;
     *:2:set) all=$(_raftfsctl_values "${words[1]}") ;;

@@ -20,7 +20,7 @@ say "it overwrites nothing, and needs a terminal"
 expect_fail raftfsctl backup newkey key -- "already exists"
 expect_fail raftfsctl backup newkey missing/key -- "No such file"
 expect_fail raftfsctl backup newkey other -- "needs a terminal"
-expect_fail raftfsctl backup newkey -- "the file is missing"
+expect_fail raftfsctl backup newkey -- "is missing: raftfsctl backup newkey FILE"
 
 say "a printed key is private, and a full disk is an error"
 raftfsctl backup newkey - >printed || fail "newkey -"

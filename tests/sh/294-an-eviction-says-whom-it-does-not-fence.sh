@@ -10,7 +10,7 @@ for kind in plain guest; do mount_kind $kind; done
 name=$(hostname):$T/plain
 
 say "--continue only ends the session"
-expect_fail ctl session list --continue -- "is an option of evict"
+expect_fail ctl session list --continue -- "is for session evict"
 ctl session evict --continue "$name" >said 2>warned && [ ! -s warned ] || fail "evict: $(cat warned)"
 ! grep -q "fenced\|refuses" said || fail "it claims a fence: $(cat said)"
 mkdir plain/continued || fail "the mount is fenced"

@@ -19,7 +19,7 @@ say "the directory is made, and a forgotten one is not taken for its name"
 ctl backup --rate 50000000 new/b/ >/dev/null || fail "backup"
 expect_fail ctl backup --rate 0K new/b -- "expected bytes per second"
 same "$(stat -c %a new/b)" 700 "its mode"
-expect_fail ctl backup verify -- "the directory is missing"
+expect_fail ctl backup verify -- "is missing: raftfsctl backup verify DIR"
 same "$(raftfsctl backup verify new/b | wc -l)" 1 "lines for one backup"
 intact=$(newest new/b)
 

@@ -42,8 +42,8 @@ say "mistakes change nothing"
 expect_fail ctl snapshot take one -- "exists already"
 expect_fail ctl snapshot take a..b -- 'must not contain "/" or ".."'
 expect_fail ctl snapshot take auto-1 -- "reserved"
-expect_fail ctl snapshot take -- "usage: raftfsctl snapshot take NAME"
-expect_fail ctl snapshot take --dry-run x -- "usage"
+expect_fail ctl snapshot take -- "is missing: raftfsctl snapshot take NAME"
+expect_fail ctl snapshot take --dry-run x -- "take does not take --dry-run"
 expect_fail ctl snapshot lst -- "did you mean list"
 expect_fail ctl snapshot remove one three -- 'no snapshot "three"'
 expect_fail ctl snapshot schedule hourly=-1 -- "expected hourly=N"

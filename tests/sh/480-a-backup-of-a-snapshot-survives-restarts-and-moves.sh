@@ -58,7 +58,7 @@ jq -e '.since == "monday.full" and .bytes > 300000 and .bytes < 600000' tuesday.
 ctl backup --snapshot oldest --json backups | jq -e '.since == null' >/dev/null || fail "it builds on a later one"
 raftfsctl backup verify backups >/dev/null || fail "verify"
 expect_fail ctl backup --snapshot monday backups -- 'no snapshot "monday"'
-expect_fail ctl backup --snapshot tuesday list backups -- "only for taking a backup"
+expect_fail ctl backup --snapshot tuesday list backups -- "list does not take --snapshot"
 
 say "a backup fails if its snapshot is removed"
 held_backup oldest interrupted

@@ -24,7 +24,7 @@ refuses "takes no other option" --uids 1000 --admin
 refuses "uids takes ranges" --uid 1000-1999
 refuses "did you mean --gids" --uids 2001 --gid 100
 refuses 'separate IDs by commas' --uids 2001 2002
-expect_fail ctl cert renew client --gids 100 -- "only be given to cert add"
+expect_fail ctl cert renew client --gids 100 -- "is for cert add"
 
 say "it needs the cluster, but waits for a new one"
 refuses "needs the running cluster" --uids 1000

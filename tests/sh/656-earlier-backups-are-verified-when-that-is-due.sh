@@ -34,4 +34,4 @@ done
 expect_fail ctl backup --verify-every 7 b -- "expected a time"
 expect_fail ctl backup --verify-every 7d - -- "needs a directory"
 expect_fail ctl backup --verify-every 7d --trust-base b -- "contradicts"
-expect_fail ctl backup --keep-within 7d b -- "only for backup prune"
+expect_fail ctl backup --keep-within 7d b -- "is for backup prune"

@@ -48,7 +48,7 @@ altered() { # KEY=VALUE: prints the option for an archive that claims this, and 
 say "wrong usage"
 expect_fail raftfsctl upgrade roll -- "expected --ssh"
 expect_fail raftfsctl upgrade roll --ssh=host2 -- "expected --ssh"
-expect_fail raftfsctl upgrade hold --ssh -- "are for upgrade roll"
+expect_fail raftfsctl upgrade hold --ssh -- "is for upgrade roll"
 roll_fails "give --install=ARCHIVE" 1
 roll_fails "are both for" 1 $first --install=/run/work/next.tar.gz
 

@@ -11,6 +11,11 @@
 #include "cluster/ctl/join/join.h"
 #include "cluster/setup/bundle_pack.h"
 
+static struct {
+    char *mount;
+    gboolean with_ca, check, no_start;
+} given;
+
 static enum role role_of(const char *dir, const char *holder)
 {
     g_autofree char *path = g_strdup_printf("%s/%s.crt", dir, holder);
@@ -19,65 +24,55 @@ static enum role role_of(const char *dir, const char *holder)
     return tls_read_cert(path, &cert, &msg) == 0 ? cert.who.role : ROLE_NONE;
 }
 
-int cmd_bundle(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)
+static int run_bundle(struct ctl *ctl, char **args)
 {
-    g_autofree char *mount = NULL;
-    gboolean with_ca = FALSE;
-    const GOptionEntry entries[] = {
-        {"mount", 0, 0, G_OPTION_ARG_FILENAME, &mount, "Let join mount the cluster there", "DIR"},
-        {"with-ca", 0, 0, G_OPTION_ARG_NONE, &with_ca, "For an administrator: include ca.key",
-         NULL},
-        {NULL},
-    };
     struct errmsg msg;
     bool has_admin = false;
-    if (!ctl_parse(ctl, self, entries, &argc, &argv, 1, NODES_MAX))
-        return CTL_USAGE;
     if (isatty(STDOUT_FILENO))
         return ctl_usage("bundle: it has private keys, so it is not shown on a terminal: "
                          "raftfsctl bundle %s | ssh root@HOST raftfsctl join",
-                         argv[1]);
+                         args[0]);
     g_autofree char *dir = ctl_cluster_dir(ctl);
     if (!dir)
         return CTL_FAILED;
     struct bundle *CLEANUP(bundle_destroy) b = bundle_create(dir);
-    for (int i = 1; i < argc; i++) {
-        if (bundle_pack(b, argv[i], &msg) < 0)
+    for (char **name = args; *name; name++) {
+        if (bundle_pack(b, *name, &msg) < 0)
             return ctl_error("bundle: %s", msg.text);
-        has_admin |= role_of(dir, argv[i]) == ROLE_ADMIN;
+        has_admin |= role_of(dir, *name) == ROLE_ADMIN;
     }
     if (b->n_nodes > 0 && bundle_find(b, "client.key"))
         (void)ctl_error("warning: this bundle has the shared client.key, which `node remove` does "
                         "not revoke; see \"Machine keys\" in raftfsctl(8)");
-    const char *mounter = role_of(dir, argv[1]) == ROLE_NODE ? "client" : argv[1];
-    if (mount && bundle_set_mount(b, mount, mounter, &msg) < 0)
+    const char *mounter = role_of(dir, args[0]) == ROLE_NODE ? "client" : args[0];
+    if (given.mount && bundle_set_mount(b, given.mount, mounter, &msg) < 0)
         return ctl_usage("bundle: %s", msg.text);
-    if (with_ca && !has_admin)
+    if (given.with_ca && !has_admin)
         return ctl_usage(
             "bundle: --with-ca is for an administrator: `cert add NAME --admin` makes one");
-    if (with_ca && bundle_pack_ca(b, &msg) < 0)
+    if (given.with_ca && bundle_pack_ca(b, &msg) < 0)
         return ctl_error("bundle: %s", msg.text);
-    (void)cert_name_check_files(ctl, dir, (const char *const *)argv + 1, "warning");
+    (void)cert_name_check_files(ctl, dir, (const char *const *)args, "warning");
     g_autofree char *text = bundle_encode(b);
     if (fd_write_all(STDOUT_FILENO, bytes_str(text)) < 0)
         return ctl_error("bundle: standard output: %s", strerror(errno));
     return CTL_OK;
 }
 
-int cmd_join(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)
+const struct ctl_command cmd_bundle = {
+    "bundle",
+    "print what a machine needs to join, for use without --ssh",
+    "NAME is a node or a certificate. The output has private keys:\n"
+    "raftfsctl bundle n2 | ssh root@10.0.0.2 raftfsctl join",
+    CTL_OPTIONS(CTL_TEXT("mount", 0, &given.mount, "DIR", "Let join mount the cluster there"),
+                CTL_FLAG("with-ca", 0, &given.with_ca, "For an administrator: include ca.key")),
+    CTL_VERBS({NULL, "NAME...", 1, NODES_MAX, run_bundle}),
+};
+
+static int run_join(struct ctl *ctl, char **args)
 {
-    gboolean check = FALSE, no_start = FALSE;
-    const GOptionEntry entries[] = {
-        {"check", 0, 0, G_OPTION_ARG_NONE, &check, "Only check that the bundle fits this machine",
-         NULL},
-        {"no-start", 0, 0, G_OPTION_ARG_NONE, &no_start,
-         "Write the files, but enable and start nothing", NULL},
-        {NULL},
-    };
     struct bundle *CLEANUP(bundle_destroy) b = NULL;
     struct errmsg msg;
-    if (!ctl_parse(ctl, self, entries, &argc, &argv, 0, 0))
-        return CTL_USAGE;
     if (isatty(STDIN_FILENO))
         return ctl_usage("join: it reads a bundle from a pipe or file: "
                          "raftfsctl bundle NAME | ssh root@HOST raftfsctl join");
@@ -85,15 +80,26 @@ int cmd_join(struct ctl *ctl, const struct ctl_command *self, int argc, char **a
     text[fread(text, 1, BUNDLE_TEXT_MAX, stdin)] = '\0';
     if (bundle_decode(text, &b, &msg) < 0)
         return ctl_error("join: %s", msg.text);
-    if (!check && b->files->len == 0)
+    if (!given.check && b->files->len == 0)
         return ctl_error("join: this bundle has no files, and is only for --check");
     g_autoptr(GString) report = g_string_new(NULL);
     int err = join_machine(b,
-                           check      ? JOIN_CHECK
-                           : no_start ? JOIN_NO_START
-                                      : JOIN_START,
+                           given.check      ? JOIN_CHECK
+                           : given.no_start ? JOIN_NO_START
+                                            : JOIN_START,
                            report, &msg);
     (void)fputs(report->str, stdout);
     (void)fflush(stdout);
     return err < 0 ? ctl_error("join: %s", msg.text) : CTL_OK;
 }
+
+const struct ctl_command cmd_join = {
+    "join",
+    "set this machine up from a bundle on standard input",
+    "Writes the missing files, and starts the bundle's nodes and mount, now and at each boot.\n"
+    "In existing files it only updates a client's list of nodes. It can be repeated.",
+    CTL_OPTIONS(
+        CTL_FLAG("check", 0, &given.check, "Only check that the bundle fits this machine"),
+        CTL_FLAG("no-start", 0, &given.no_start, "Write the files, but enable and start nothing")),
+    CTL_VERBS({.run = run_join}),
+};

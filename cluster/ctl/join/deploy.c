@@ -17,23 +17,6 @@
 
 /* --- options ---------------------------------------------------------------------------------- */
 
-void deploy_options_finish_p(struct deploy_options *o)
-{
-    g_free(o->ssh);
-    g_free(o->mount);
-    g_strfreev(o->install);
-}
-
-void deploy_options_prepare(int argc, char **argv)
-{
-    static char empty_ssh[] = "--ssh=", empty_install[] = "--install=";
-    for (int i = 1; i < argc && strcmp(argv[i], "--") != 0; i++)
-        if (strcmp(argv[i], "--ssh") == 0)
-            argv[i] = empty_ssh;
-        else if (strcmp(argv[i], "--install") == 0)
-            argv[i] = empty_install;
-}
-
 bool deploy_options_check(const struct deploy_options *o, const char *command)
 {
     struct bundle *CLEANUP(bundle_destroy) trial = bundle_create("/");

@@ -19,17 +19,14 @@ struct deploy_options {
 /* Their GOptionEntry rows. Each command has its own help for --ssh. */
 /* clang-format off */
 #define DEPLOY_OPTION_ENTRIES(o, ssh_help, ssh_value)                                              \
-    {"ssh", 0, 0, G_OPTION_ARG_FILENAME, &(o)->ssh, ssh_help, ssh_value},                          \
+    {"ssh", 0, G_OPTION_FLAG_OPTIONAL_ARG, G_OPTION_ARG_FILENAME, &(o)->ssh, ssh_help, ssh_value}, \
     {"mount", 0, 0, G_OPTION_ARG_FILENAME, &(o)->mount,                                            \
      "With --ssh: mount the cluster there", "DIR"},                                                \
-    {"install", 0, 0, G_OPTION_ARG_FILENAME_ARRAY, &(o)->install,                                  \
+    {"install", 0, G_OPTION_FLAG_OPTIONAL_ARG, G_OPTION_ARG_FILENAME_ARRAY, &(o)->install,         \
      "With --ssh: install or replace raftfs there; without a value, from this machine's archive",  \
      "ARCHIVE"}
 /* clang-format on */
 
-void deploy_options_finish_p(struct deploy_options *o);
-/* Call it before ctl_parse. GLib would take the word after a bare --ssh or --install for its value. */
-void deploy_options_prepare(int argc, char **argv);
 /* False: wrong usage of `command`. */
 bool deploy_options_check(const struct deploy_options *o, const char *command);
 bool deploy_options_name_host(const struct deploy_options *o);

@@ -60,18 +60,21 @@ static int balance(struct ctl *ctl, struct client *c, const char *mode, bool as_
     return show(c, s, as_json);
 }
 
-int cmd_balance(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)
+static gboolean json_given;
+
+static int run_balance(struct ctl *ctl, char **args)
 {
-    gboolean as_json = FALSE;
-    const GOptionEntry entries[] = {
-        {"json", 'j', 0, G_OPTION_ARG_NONE, &as_json, "Print one JSON object", NULL},
-        {NULL},
-    };
-    if (!ctl_parse(ctl, self, entries, &argc, &argv, 0, 1))
-        return CTL_USAGE;
-    const char *mode = argc > 1 ? argv[1] : NULL;
+    const char *mode = args[0];
     if (mode && !g_str_equal(mode, BALANCE_AUTO) && !g_str_equal(mode, BALANCE_MANUAL))
         return ctl_usage("balance: unknown mode \"%s\"; expected auto or manual", mode);
-    CLEANUP(client_destroy) struct client *c = ctl_connect(ctl, true);
-    return c ? balance(ctl, c, mode, as_json) : CTL_FAILED;
+    return ctl_open(ctl) ? balance(ctl, ctl->client, mode, json_given) : CTL_FAILED;
 }
+
+const struct ctl_command cmd_balance = {
+    "balance",
+    "show how full the disks are, or choose who places the data",
+    "auto: the cluster moves data by itself, so that all disks fill evenly.\n"
+    "manual: only commands and healing move data. group and shard commands switch to it.",
+    CTL_OPTIONS(CTL_JSON(&json_given)),
+    CTL_VERBS({NULL, "[auto|manual]", 0, 1, run_balance}),
+};

@@ -239,6 +239,12 @@ int group_add_first(struct ctl *ctl, struct client *client)
 
 /* --- the command ------------------------------------------------------------------------------ */
 
+static struct {
+    int gid, count;
+    char *members;
+    struct change_options change;
+} given = {.count = 1};
+
 static bool parse_members(struct group_cmd *c, const char *text)
 {
     g_auto(GStrv) names = g_strsplit(text, ",", -1);
@@ -272,66 +278,62 @@ static int group_create(struct group_cmd *c, int gid, int count)
     return status == CTL_OK ? led : status;
 }
 
-static int join_or_leave(struct ctl *ctl, const struct change_options *o, const char *verb, int n,
-                         char **names)
+static int run_create(struct ctl *ctl, char **args)
 {
-    struct group_id gids[GROUPS_MAX];
-    g_autofree char *what = g_strdup_printf("group %s", verb);
-    struct msg_config_change m = {
-        .op = verb[0] == 'j' ? CONFIG_JOIN : CONFIG_LEAVE,
-        .gids = gids,
-    };
-    if (n == 0)
-        return ctl_usage("%s: which groups? e.g. raftfsctl %s 1 2", what, what);
-    for (int i = 0; i < n; i++)
-        if (!change_parse_gid(what, names[i], &gids[m.n_gids++].gid))
-            return CTL_USAGE;
-    struct json j;
-    change_begin(&j);
-    return change_end(&j, o, change_run(ctl, what, &m, o, &j));
-}
-
-int cmd_group(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)
-{
-    int gid = 0, count = 1;
-    struct change_options change = {0};
-    g_autofree char *members = NULL;
-    const GOptionEntry entries[] = {
-        {"gid", 'g', 0, G_OPTION_ARG_INT, &gid,
-         "create: id of the first group (default: the lowest unused)", "N"},
-        {"count", 'n', 0, G_OPTION_ARG_INT, &count, "create: number of groups (default: 1)", "N"},
-        {"members", 'm', 0, G_OPTION_ARG_FILENAME, &members, "create: their nodes, e.g. n1,n2,n3",
-         "LIST"},
-        CHANGE_OPTIONS(change),
-        {NULL},
-    };
     struct group_cmd c = {.ctl = ctl};
-    if (!ctl_parse(ctl, self, entries, &argc, &argv, 1, 1 + GROUPS_MAX))
-        return CTL_USAGE;
-    if (strcmp(argv[1], "join") == 0 || strcmp(argv[1], "leave") == 0) {
-        if (gid != 0 || count != 1 || members)
-            return ctl_usage("group %s: --gid, --count and --members are for group create",
-                             argv[1]);
-        return join_or_leave(ctl, &change, argv[1], argc - 2, argv + 2);
-    }
-    if (strcmp(argv[1], "create") != 0)
-        return ctl_usage("group: unknown action \"%s\"; expected create, join or leave", argv[1]);
-    if (argc > 2)
-        return ctl_usage("group create: unexpected argument \"%s\"", argv[2]);
-    if (change.dry_run || change.no_wait || change.json)
-        return ctl_usage("group create: --dry-run, --no-wait and --json are for group join and "
-                         "leave");
-    if (count < 1 || count > GROUPS_MANUAL_MAX)
-        return ctl_usage("group create: --count %d: 1 to %d", count, GROUPS_MANUAL_MAX);
-    if (gid < 0 || gid > GID_MAX + 1 - count)
-        return ctl_usage("group create: --gid %d: gids are 1 to %d", gid, GID_MAX);
-    if (members && !parse_members(&c, members))
+    if (given.count < 1 || given.count > GROUPS_MANUAL_MAX)
+        return ctl_usage("group create: --count %d: 1 to %d", given.count, GROUPS_MANUAL_MAX);
+    if (given.gid < 0 || given.gid > GID_MAX + 1 - given.count)
+        return ctl_usage("group create: --gid %d: gids are 1 to %d", given.gid, GID_MAX);
+    if (given.members && !parse_members(&c, given.members))
         return CTL_USAGE;
     c.deadline_ns = clock_mono_ns() + ctl->timeout_s * UINT64_C(1000000000);
-    c.client = ctl_connect(ctl, true);
-    int status = c.client ? group_create(&c, gid, count) : CTL_FAILED;
-    client_destroy(c.client);
+    if (!ctl_open(ctl))
+        return CTL_FAILED;
+    c.client = ctl->client;
+    int status = group_create(&c, given.gid, given.count);
     answers_finish(&c.answers);
     homes_finish(&c.now);
     return status;
 }
+
+static int join_or_leave(struct ctl *ctl, const char *what, uint8_t op, char **names)
+{
+    struct group_id gids[GROUPS_MAX];
+    struct msg_config_change m = {.op = op, .gids = gids};
+    for (; *names; names++)
+        if (!change_parse_gid(what, *names, &gids[m.n_gids++].gid))
+            return CTL_USAGE;
+    struct json j;
+    change_begin(&j);
+    return change_end(&j, &given.change, change_run(ctl, what, &m, &given.change, &j));
+}
+
+static int run_join(struct ctl *ctl, char **args)
+{
+    return join_or_leave(ctl, "group join", CONFIG_JOIN, args);
+}
+
+static int run_leave(struct ctl *ctl, char **args)
+{
+    return join_or_leave(ctl, "group leave", CONFIG_LEAVE, args);
+}
+
+const struct ctl_command cmd_group = {
+    "group", "create Raft groups, and move shards to or from them",
+    "Shards move until all joined groups own equal shares; files stay available.",
+    CTL_OPTIONS(
+        CTL_NUMBER("gid", 'g', &given.gid, "N", "Id of the first group (default: the lowest unused)"),
+        CTL_NUMBER("count", 'n', &given.count, "N", "Number of groups (default: 1)"),
+        CTL_TEXT("members", 'm', &given.members, "LIST", "Their nodes, e.g. n1,n2,n3"),
+        CHANGE_OPTIONS(given.change)),
+    CTL_VERBS(
+        {"create", NULL, 0, 0, run_create, .options = "--gid --count --members",
+         "create groups, and return when they have leaders;\n"
+         "by default on the 3 nodes with the fewest replicas;\n"
+         "they own no shards until they join; a gid is never reused"},
+        {"join", "GID...", 1, GROUPS_MAX, run_join, .options = "--dry-run --no-wait --json",
+         "give shards to these groups, and wait for the moves"},
+        {"leave", "GID...", 1, GROUPS_MAX, run_leave, .options = "--dry-run --no-wait --json",
+         "take all shards from them, and wait for the moves"}),
+};

@@ -144,7 +144,7 @@ static int put_data(void *arg, const struct cluster_init_node *nodes UNUSED, uns
         others, option);
 }
 
-static int run_rescue(struct rescue_cmd *c, const char *dir)
+static int rescue_into(struct rescue_cmd *c, const char *dir)
 {
     struct errmsg msg = {""};
     struct dump_place place;
@@ -175,25 +175,33 @@ static int run_rescue(struct rescue_cmd *c, const char *dir)
     return CTL_OK;
 }
 
-int cmd_rescue(struct ctl *ctl, const struct ctl_command *self, int argc, char **argv)
+static struct {
+    char *give_up, *address;
+} given;
+
+static int run_rescue(struct ctl *ctl, char **args)
 {
-    struct rescue_cmd c = {.shards = SHARDS_DEFAULT};
-    const GOptionEntry entries[] = {
-        {"give-up", 0, 0, G_OPTION_ARG_FILENAME, &c.give_up,
-         "Abandon all other nodes, and the data that only they have", "nID,nID..."},
-        {"address", 0, 0, G_OPTION_ARG_FILENAME, &c.address,
-         "The node's new address (default: its old one)", "HOST:PORT"},
-        {NULL},
-    };
-    int status = CTL_USAGE;
-    if (ctl_parse(ctl, self, entries, &argc, &argv, 2, 2)) {
-        c.from = realpath(argv[1], NULL);
-        status =
-            c.from ? run_rescue(&c, argv[2]) : ctl_error("rescue: %s: no such directory", argv[1]);
-    }
+    struct rescue_cmd c = {.from = realpath(args[0], NULL),
+                           .address = g_strdup(given.address),
+                           .give_up = given.give_up,
+                           .shards = SHARDS_DEFAULT};
+    const int status =
+        c.from ? rescue_into(&c, args[1]) : ctl_error("rescue: %s: no such directory", args[0]);
     free(c.from);
     g_free(c.conf);
     g_free(c.address);
-    g_free(c.give_up);
     return status;
 }
+
+const struct ctl_command cmd_rescue = {
+    "rescue",
+    "create a new cluster from one node, if a majority is lost",
+    "DATA is the data directory of a stopped node, and is not changed. DIR must be empty or not\n"
+    "exist. Without --give-up the command only reports what the node has.\n"
+    "See raftfsctl-rescue(8).",
+    CTL_OPTIONS(CTL_TEXT("give-up", 0, &given.give_up, "nID,nID...",
+                         "Abandon all other nodes, and the data that only they have"),
+                CTL_TEXT("address", 0, &given.address, "HOST:PORT",
+                         "The node's new address (default: its old one)")),
+    CTL_VERBS({NULL, "DATA DIR", 2, 2, run_rescue}),
+};
