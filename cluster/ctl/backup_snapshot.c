@@ -2,6 +2,7 @@
 #include "cluster/ctl/backup_snapshot.h"
 
 #include "cluster/base/periodic.h"
+#include "cluster/base/proto/counters.h"
 #include "cluster/ctl/ctl.h"
 #include "cluster/survey/answers.h"
 
@@ -25,8 +26,8 @@ struct backup_snapshot {
 /* As for a moment, half of the room must have gone: a disk that merely stays nearly full is no reason to give up. */
 static bool is_filling(struct backup_snapshot *s, const struct answer *a)
 {
-    const uint64_t total = status_counter(&a->reply, "disk_total", 0);
-    const uint64_t room = status_counter(&a->reply, "disk_room", UINT64_MAX);
+    const uint64_t total = counter_value(&a->reply, COUNTER_disk_total, 0);
+    const uint64_t room = counter_value(&a->reply, COUNTER_disk_room, UINT64_MAX);
     if (total == 0 || room > total)
         return false;
     for (struct disk_room *r = s->rooms; r < s->rooms + NODES_MAX; r++)

@@ -4,6 +4,7 @@
 #include <pwd.h>
 #include <stdio.h>
 #include "cluster/base/clock.h"
+#include "cluster/base/proto/counters.h"
 #include "cluster/base/text/key_text.h"
 #include "cluster/ctl/commands.h"
 #include "cluster/ctl/ctl_survey.h"
@@ -53,7 +54,7 @@ static struct report report_of(enum setting key, struct bytes stored, const stru
     for (const struct answer *n = nodes->all; n < nodes->all + nodes->n; n++) {
         if (n->error < 0)
             continue;
-        value = setting_in_file(&n->reply, key);
+        value = counter_setting(&n->reply, key);
         if (value == setting_default(key))
             r.n_standard++;
         else
@@ -145,7 +146,7 @@ static void warn_of_excluded_users(struct bytes jobs, const struct answers *node
     for (const uint32_t *uid = policy.uids; uid < policy.uids + policy.n_uids; uid++) {
         g_autoptr(GString) names = g_string_new(NULL);
         for (const struct answer *n = nodes->all; n < nodes->all + nodes->n; n++)
-            if (n->error == 0 && *uid < status_counter(&n->reply, "job_min_uid", 0))
+            if (n->error == 0 && *uid < counter_value(&n->reply, COUNTER_job_min_uid, 0))
                 g_string_append_printf(names, " n%u", n->node);
         if (*uid != 0 && names->len > 0)
             (void)ctl_error("warning: job-min-uid still excludes uid %u on%s: lower it in each "

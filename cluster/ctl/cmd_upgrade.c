@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/level.h"
+#include "cluster/base/proto/counters.h"
 #include "cluster/client/query.h"
 #include "cluster/ctl/commands.h"
 #include "cluster/ctl/ctl_survey.h"
@@ -70,7 +71,7 @@ static int hold(struct upgrade *u, struct errmsg *msg)
     if (err < 0)
         return err;
     /* A level that precedes the hold in the log may not be in use yet. */
-    const uint64_t due = status_counter(&u->survey.leader->answer->reply, "level_due", 0);
+    const uint64_t due = counter_value(&u->survey.leader->answer->reply, COUNTER_level_due, 0);
     const unsigned now = MAX(u->level.level, (unsigned)due);
     if (now > before)
         return errmsg_set(msg, -ERR_FAILED,
@@ -96,7 +97,7 @@ static bool has_risen(const struct upgrade *u)
 {
     for (unsigned i = 0; i < u->survey.n; i++) {
         const struct msg_node_status_reply *r = u->survey.nodes[i].reply;
-        if (r && status_counter(r, "level", 0) < u->level.next)
+        if (r && counter_value(r, COUNTER_level, 0) < u->level.next)
             return false;
     }
     return u->level.level > 0;
@@ -190,7 +191,7 @@ static void print_text(const struct upgrade *u)
      * are older than this program. */
     for (unsigned i = 0; i < u->survey.n && u->level.n_older == 0; i++) {
         const struct status_node *n = &u->survey.nodes[i];
-        if (n->reply && status_counter(n->reply, "level_newest", 0) < LEVEL_NEWEST)
+        if (n->reply && counter_value(n->reply, COUNTER_level_newest, 0) < LEVEL_NEWEST)
             printf("n%u runs an older version than this raftfsctl\n", n->node);
     }
     health_older_mounts(

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/net/tls.h"
+#include "cluster/base/proto/counters.h"
 #include "cluster/client/await.h"
 #include "cluster/ctl/ctl_survey.h"
 #include "cluster/ctl/refused_guests.h"
@@ -113,8 +114,8 @@ static bool others_are_full(const struct survey *s, const struct group_view *g, 
         if (all[i].is.node == node || !replica_votes(&all[i].is) || !other || !other->reply ||
             is_drained(s, other->node))
             continue;
-        const bool has_no_room = status_counter(other->reply, "disk_room", UINT64_MAX) == 0;
-        if (!status_counter(other->reply, "disk_low", has_no_room))
+        const bool has_no_room = counter_value(other->reply, COUNTER_disk_room, UINT64_MAX) == 0;
+        if (!counter_value(other->reply, COUNTER_disk_low, has_no_room))
             return false;
         any = true;
     }

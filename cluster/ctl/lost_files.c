@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 #include "cluster/base/clock.h"
+#include "cluster/base/proto/counters.h"
 #include "cluster/base/text/key_text.h"
 #include "cluster/client/query.h"
 #include "cluster/client/snapshots.h"
@@ -139,7 +140,7 @@ static bool ask_nodes(struct lost_files *l, struct client *c, unsigned survey_ms
     answers_ask(c, survey_ms, answers);
     const uint64_t deadline_ms = clock_mono_ms() + limit_ms;
     for (const struct answer *a = answers->all; a < answers->all + answers->n; a++) {
-        if (status_counter(&a->reply, "values_lost", 0) == 0)
+        if (counter_value(&a->reply, COUNTER_values_lost, 0) == 0)
             continue;
         for (uint32_t i = 0; i < a->reply.n_groups; i++) {
             const uint32_t gid = a->reply.groups[i].gid;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* raftfsctl node add: writes the files of new nodes, makes them learners, and waits until they can vote. */
+#include "cluster/base/proto/counters.h"
 #include "cluster/client/await.h"
 #include "cluster/ctl/node_cmd.h"
 
@@ -24,10 +25,10 @@ static void copy_members_keys(struct node_cmd *c, uint32_t leader, struct cluste
             continue;
         if (a->error == 0 && (!best || a->node == leader))
             best = a;
-        min_uid = MAX(min_uid, status_counter(&a->reply, "job_min_uid", JOB_MIN_UID_DEFAULT));
+        min_uid = MAX(min_uid, counter_value(&a->reply, COUNTER_job_min_uid, JOB_MIN_UID_DEFAULT));
     }
     if (best)
-        o->heal_after_s = setting_in_file(&best->reply, SETTING_HEAL_AFTER);
+        o->heal_after_s = counter_setting(&best->reply, SETTING_HEAL_AFTER);
     o->job_min_uid = min_uid == JOB_MIN_UID_DEFAULT ? 0 : (uint32_t)MIN(min_uid, UINT32_MAX);
     g_autofree char *conf = g_strdup_printf("%s/n%u.conf", o->dir, o->node.id);
     if (o->job_min_uid && !g_file_test(conf, G_FILE_TEST_EXISTS))

@@ -2,6 +2,7 @@
 #include "cluster/ctl/refused_guests.h"
 
 #include "cluster/base/net.h"
+#include "cluster/base/proto/counters.h"
 #include "cluster/base/text/key_text.h"
 #include "cluster/client/query.h"
 #include "cluster/ctl/ctl_survey.h"
@@ -10,7 +11,7 @@ static bool has_other_old_node(const struct survey *s, uint32_t node, const stru
 {
     for (const struct status_node *n = s->nodes; n < s->nodes + s->n; n++)
         if (n->node != node && n->reply && !survey_has_left(s, n->node) &&
-            status_counter(n->reply, "level_newest", 0) < l->newest)
+            counter_value(n->reply, COUNTER_level_newest, 0) < l->newest)
             return true;
     return false;
 }

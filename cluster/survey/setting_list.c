@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/survey/setting_list.h"
 
-#include "cluster/base/proto/counters.h"
 #include "cluster/survey/records.h"
 #include "cluster/survey/status_groups.h"
 
@@ -24,11 +23,6 @@ int setting_list_ask(struct client *c, uint64_t deadline_ns, struct arena *a,
     if (err == 0)
         *ret = setting_list_of(&records);
     return err;
-}
-
-uint64_t setting_in_file(const struct msg_node_status_reply *node, enum setting key)
-{
-    return counter_setting(node, key);
 }
 
 int setting_put(struct client *c, enum setting key, struct bytes value, uint64_t deadline_ns,

@@ -16,9 +16,6 @@ struct setting_list setting_list_of(const struct msg_record_list_reply *records)
 NODISCARD int setting_list_ask(struct client *c, uint64_t deadline_ns, struct arena *a,
                                struct setting_list *ret, struct errmsg *msg);
 
-/* The value in a node's file, or else the default. */
-uint64_t setting_in_file(const struct msg_node_status_reply *node, enum setting key);
-
 /* Checks and stores a value; an empty one removes the setting. Needs an administrator's certificate.
  * -ERR_INVALID: a wrong value. -ERR_UNREACHABLE. */
 NODISCARD int setting_put(struct client *c, enum setting key, struct bytes value,

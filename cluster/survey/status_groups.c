@@ -183,11 +183,6 @@ const struct group_status *status_replica(const struct status_node *n, uint32_t 
     return NULL;
 }
 
-uint64_t status_counter(const struct msg_node_status_reply *r, const char *name, uint64_t otherwise)
-{
-    return counters_get(r->counters, r->n_counters, name, otherwise);
-}
-
 /* --- for people ------------------------------------------------------------------------------- */
 
 static void append_node(GString *s, uint32_t node)

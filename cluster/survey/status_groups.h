@@ -24,9 +24,6 @@ struct status_node {
 
 /* Its replica of this group; NULL: none, or no answer. */
 const struct group_status *status_replica(const struct status_node *n, uint32_t gid);
-/* What a node counts by this name (cluster/node/status.c); `otherwise`: it has no such counter. */
-uint64_t status_counter(const struct msg_node_status_reply *r, const char *name,
-                        uint64_t otherwise);
 
 struct group_view {
     uint32_t gid;

@@ -5,6 +5,7 @@
 #include <time.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/level.h"
+#include "cluster/base/proto/counters.h"
 #include "cluster/base/proto/restoring.h"
 #include "cluster/base/net/tls.h"
 #include "cluster/client/await.h"
@@ -114,7 +115,8 @@ static void ask_delegations(struct survey *s, unsigned timeout_ms)
 {
     for (unsigned i = 0; i < s->n; i++) {
         const struct msg_node_status_reply *r = s->nodes[i].reply;
-        if (r && (status_counter(r, "delegations", 0) || status_counter(r, "delegation_losses", 0)))
+        if (r && (counter_value(r, COUNTER_delegations, 0) ||
+                  counter_value(r, COUNTER_delegation_losses, 0)))
             delegation_list_ask(&s->delegations, s->client, s->nodes[i].node, timeout_ms);
     }
 }

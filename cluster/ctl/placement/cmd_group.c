@@ -12,6 +12,7 @@
 #include <string.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/identity.h"
+#include "cluster/base/proto/counters.h"
 #include "cluster/base/text/key_text.h"
 #include "cluster/survey/answers.h"
 #include "cluster/ctl/placement/change.h"
@@ -173,7 +174,7 @@ static int check_all_usable(const struct group_cmd *c)
 static bool is_bootstrapping(const struct group_cmd *c)
 {
     for (unsigned i = 0; i < c->answers.n; i++)
-        if (status_counter(&c->answers.all[i].reply, "bootstrap_pending", 0) != 0)
+        if (counter_value(&c->answers.all[i].reply, COUNTER_bootstrap_pending, 0) != 0)
             return true;
     return false;
 }

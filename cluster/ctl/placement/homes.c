@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include "cluster/base/clock.h"
+#include "cluster/base/proto/counters.h"
 #include "cluster/ctl/ctl.h"
 #include "cluster/survey/balance_status.h"
 #include "cluster/survey/leader_query.h"
@@ -75,11 +76,11 @@ void homes_weigh(const struct answers *a, struct capacity *b)
     const unsigned n = answers_nodes(a, nodes);
     for (unsigned i = 0; i < n; i++) {
         const struct msg_node_status_reply *r = nodes[i].reply;
-        uint64_t total = r ? status_counter(r, "disk_total", 0) : 0;
+        uint64_t total = counter_value(r, COUNTER_disk_total, 0);
         const unsigned k = capacity_node_index(b, nodes[i].node);
         if (total == 0 || k == b->n_nodes)
             continue;
-        b->nodes[k].room = status_counter(r, "disk_room", CAPACITY_ROOM_ANY);
+        b->nodes[k].room = counter_value(r, COUNTER_disk_room, CAPACITY_ROOM_ANY);
         b->nodes[k].kept = placement_kept(total);
     }
     status_groups_make(&groups, nodes, n, AWAY_MS);
@@ -116,7 +117,7 @@ uint64_t homes_bytes_received(const struct answers *a)
 {
     uint64_t sum = 0;
     for (unsigned i = 0; i < a->n; i++)
-        sum += status_counter(&a->all[i].reply, "snapshot_bytes_received", 0);
+        sum += counter_value(&a->all[i].reply, COUNTER_snapshot_bytes_received, 0);
     return sum;
 }
 

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 #include "cluster/base/clock.h"
+#include "cluster/base/proto/counters.h"
 #include "cluster/client/await.h"
 #include "cluster/ctl/ctl_survey.h"
 #include "cluster/ctl/drain.h"
@@ -21,7 +22,7 @@ static int check(const struct ctl *ctl, struct client *c, uint32_t node, struct 
         if (!n->reply)
             err = errmsg_set(why, -ERR_UNREACHABLE,
                              "n%u does not say whether its guests hold locks", n->node);
-        else if (status_counter(n->reply, "guests_locking", 0) > 0)
+        else if (counter_value(n->reply, COUNTER_guests_locking, 0) > 0)
             err = errmsg_set(why, -ERR_BUSY, "a guest of n%u keeps a file locked", n->node);
     }
     survey_finish(&s);

@@ -70,7 +70,7 @@ static void make_take_fail(struct write_request *w, struct arena *a)
     w->body = arena_copy(a, enc_view(&refused));
 }
 
-/* Refuses a write that needs a damaged value, meets backpressure, or needs more space than there is. This follows
+/* Refuses a write that needs a damaged value, meets back-pressure, or needs more space than there is. This follows
  * STAGE_WINDOW because it charges the space, which must happen shortly before the write is logged. */
 static int check_admissible(struct group *g, struct write_request *w)
 {
