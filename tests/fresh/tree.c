@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The tree as it should be: its files, their names and their paths. */
 #include "tests/fresh/fresh.h"
 
 #include <glib.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* Connects a target to libFuzzer, and writes its seeds on request. */
 #include "tests/fuzz/fuzz.h"
 
 #include <stdlib.h>

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # long.sh - the parts of `run.sh --release` and `run.sh --long`. Sourced by run.sh, whose variables and functions it uses.
 #
-# A part should take less than 30 minutes on two cores; tests/README.md has the times. Each leaves out the tests that have
-# passed before (passed.sh).
+# A part should take less than 30 minutes on two cores; tests/README.md says which parts a change needs. Each leaves out
+# the tests that have passed before (passed.sh).
 #
 #   release_parts, long_parts   print their names, in the order in which they run
 #   run_parts PART...           runs them

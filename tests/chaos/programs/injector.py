@@ -1,5 +1,33 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The faults of a lane. Each is a method, which returns when the fault is over."""
+"""The faults of a lane. Each is a method, which returns when the fault is over.
+
+    crash, restart                 the serving process is killed, or replaced by `raftfs --restart`
+    remount                        the whole mount is killed and mounted again; not for guests
+    evict, timeout                 the session is evicted with `--continue`, or expires while the serving process or a
+                                   guest's node is stopped
+    evict-rival, timeout-rival     meanwhile another mount commits to the SQLite databases that have a rollback journal
+    rival                          the same without a lost session; programs may only find their database locked
+    takeover, timeout-takeover     PostgreSQL runs under flock(1), and its machine is cut off until the session is
+                                   evicted or expires. A second server commits, and the first machine returns. Its
+                                   server must fail to commit, and the second one's row must survive a crash
+    lost-answers                   the mount's requests arrive but their answers do not, and then its link is dead until
+                                   the session expires
+    signals                        two nodes hang, and then one; meanwhile PostgreSQL and the drivers get SIGHUP, which
+                                   they handle
+    kill-job                       while two nodes hang, a job that has written under a lock is killed or exits. The
+                                   lock's next holder, on another mount, must find all its output, and rewrites it
+    cancel-query                   while two nodes hang, a query of PostgreSQL is cancelled; only that query may fail
+    shard-move                     a group leaves, or joins again
+    node, failover, all-nodes      a kill of one node that serves no guest, of the guest's node, or of all three
+    planned-restart                the guest's node, or any, is stopped with or without a drain, and started again.
+                                   Meanwhile another mount must not get the lock of `browser`, which keeps a database
+                                   and a log locked and two nameless files open
+    slow-link, slow-disk           for 10 s beside a further writer, the link of a node that leads carries 10 Mbit/s or
+                                   a tenth of `RAFTFS_MBIT`; or its syncs, its reads, or its reads and writes are slow.
+                                   The column `verdicts` counts how often a node has noticed
+    flapping-link, flapping-disk   the same for 6 s, and twice more for a moment
+    full-disk, quota               all disks are full, or the quota is, for some seconds
+"""
 import concurrent.futures
 import contextlib
 import fcntl

@@ -1,7 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
 """main.py SEED FAULTS LANE... - real programs judge mounts under faults, by the standard of a disk that loses power.
 
-sh/705 prepares the working directory, and puts chaos/features on the module path. tests/README.md has the settings.
+sh/705 prepares the working directory, and puts chaos/features on the module path.
+In its settings, lists have commas, and the default is all:
+
+    RAFTFS_MOUNTS     ordinary, writeback, guest. Each is a lane with its own three nodes; repeat one for more lanes
+    RAFTFS_PROGRAMS   postgres, sqlite-delete, sqlite-truncate, sqlite-persist, sqlite-wal, sqlite-wal-normal, git,
+                      redis, ext4, rename, locked-job, browser
+    RAFTFS_KINDS      the faults of injector.py, equally often. By default slow ones are rare, and the short form leaves
+                      them out
+    RAFTFS_FAULTS     the number of faults in all lanes together: 24, or 200 in the long form
+    RAFTFS_MBIT       gives each node and the lane's mount a link of so many Mbit/s, and adds the program bulk, which
+                      fills them without a pause and reads back all that it writes. By default there is no limit
+    RAFTFS_FAILURES   the number of failures that ends the run: 1. Until then a failed program begins again with new
+                      files
 """
 import collections
 import itertools
