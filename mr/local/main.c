@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* raftfs-run: runs a job at once, on this machine, task by task. raftfs-job(5) is its manual. */
+/* raftfs-run: runs a job at once, on this machine, task by task. raftfs-run(1) is its manual. */
 #include "mr/local/local.h"
 
 #include <signal.h>

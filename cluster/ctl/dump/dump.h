@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * dump.h - a stopped node's files as text, for people (raftfsctl dump, raftfsctl(8)).
+ * dump.h - a stopped node's files as text, for people (raftfsctl-dump(8)).
  *
  * Opens nothing for writing. Files are input from a stranger: damaged ones are described, never
  * believed. What is printed goes to `out` as it is found; with options.json one JSON object a line,
