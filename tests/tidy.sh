@@ -33,7 +33,7 @@ allow() { # FOLDER: sets $allowed
     case $1 in
     cluster/base) allowed="cluster/base" ;;
     cluster/activity | cluster/raft | cluster/store | cluster/client) allowed="cluster/base $1" ;;
-    cluster/backup) allowed="cluster/base cluster/client cluster/backup" ;;
+    cluster/backup) allowed="cluster/base cluster/client cluster/store cluster/backup" ;;
     cluster/kv) allowed="cluster/base cluster/store cluster/kv" ;;
     cluster/survey) allowed="cluster/base cluster/client cluster/survey" ;;
     cluster/web) allowed="cluster/base cluster/client cluster/http cluster/survey cluster/web" ;;
@@ -83,6 +83,8 @@ allow() { # FOLDER: sets $allowed
         case $file:$included in
         mr/*:fs/volume.h | mr/*:fs/link.h | mr/*:fs/parallel.h | mr/*:fs/path.h | mr/*:fs/quota_wait.h | mr/*:fs/synth.h | mr/*:fs/acl/acl.h) ;;
         mr/*:fs/*) complain "$file: mr/ includes only fs/volume.h, fs/link.h, fs/parallel.h, fs/path.h, fs/quota_wait.h, fs/synth.h and fs/acl/acl.h" ;;
+        cluster/backup/*:cluster/store/sorter.h) ;;
+        cluster/backup/*:cluster/store/*) complain "$file: of cluster/store, backups include only sorter.h" ;;
         # The log and the state stores share only the disk.
         cluster/store/wal/*:cluster/store/state/* | cluster/store/state/*:cluster/store/wal/*) complain "$file may not include $included" ;;
         # The kernel's caches and the relay have one public header each.

@@ -2,9 +2,9 @@
 #include "cluster/backup/copy_finder.h"
 
 #include <string.h>
-#include "cluster/backup/sorter.h"
 #include "cluster/base/codec.h"
 #include "cluster/base/limits.h"
+#include "cluster/store/sorter.h"
 
 #define NAME_BYTES_MAX 64 /* far more than a node's names have */
 

@@ -2,8 +2,8 @@
 #include "cluster/backup/copy_queue.h"
 
 #include <string.h>
-#include "cluster/backup/sorter.h"
 #include "cluster/base/codec.h"
+#include "cluster/store/sorter.h"
 
 struct copy {
     struct bytes key, source;

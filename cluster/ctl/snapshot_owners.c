@@ -5,8 +5,8 @@
  */
 #include "cluster/ctl/snapshot_owners.h"
 
-#include "cluster/backup/sorter.h"
 #include "cluster/base/parallel.h"
+#include "cluster/store/sorter.h"
 #include "fs/schema/schema.h"
 
 #define FILE_PREFIX 11 /* of a key: shard, tag and number */

@@ -230,6 +230,14 @@ static int mem_create(struct store_files *fs, const char *path, struct store_fil
     return set_name(fs, path, *ret);
 }
 
+static int mem_create_temporary(struct store_files *fs, const char *dir, struct store_file **ret)
+{
+    if (!g_hash_table_contains(mem_of(fs)->dirs, dir))
+        return -ERR_NOT_FOUND;
+    *ret = inode_create(fs);
+    return 0;
+}
+
 static int mem_append(struct store_file *f, struct bytes data)
 {
     enc_raw(&f->data, data.p, data.n);
@@ -340,6 +348,7 @@ struct store_files *files_mem_create(void)
         .open = mem_open,
         .read_at = mem_read_at,
         .create = mem_create,
+        .create_temporary = mem_create_temporary,
         .append = mem_append,
         .append_hole = mem_append_hole,
         .sync = mem_sync,

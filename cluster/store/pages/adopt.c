@@ -10,7 +10,7 @@
  */
 #include "cluster/store/pages/arrival.h"
 #include "cluster/store/pages/impl.h"
-#include "cluster/store/pages/page_sorter.h"
+#include "cluster/store/sorter.h"
 
 #define SORT_BYTES   MIB(16) /* little enough that a cancellation need not wait long */
 #define BATCH_VALUES 64
@@ -24,7 +24,7 @@ struct local_file {
     uint32_t untaken; /* live pages, at most; 0: the file is of no more use */
 };
 
-/* Records for page_sorter.h, so numbers are big-endian. Equal pages stay in their order, and runs stay runs. */
+/* Records for sorter.h, so numbers are big-endian. Equal pages stay in their order, and runs stay runs. */
 struct local_place {
     uint8_t file[4], page[4]; /* the first is an index of adoption.files */
 };
@@ -54,7 +54,8 @@ struct adoption {
     struct arrival *arrival;
     GPtrArray *files;   /* struct local_file */
     GHashTable *of_old; /* &id -> those of them that are the open old store's */
-    struct page_sorter *spare, *unlocated, *matches;
+    struct sorter *spare, *unlocated, *matches;
+    bool has_spare;
     uint64_t n_adopted;
 };
 
@@ -303,7 +304,8 @@ static int add_spare_pages(struct adoption *ad, uint32_t index)
         put_be64(spare.checksum, pages[i].checksum);
         put_be32(spare.place.file, index);
         put_be32(spare.place.page, i);
-        err = pages[i].is_spare ? page_sorter_add(ad->spare, &spare) : 0;
+        ad->has_spare |= pages[i].is_spare;
+        err = pages[i].is_spare ? sorter_add(ad->spare, bytes_of(&spare, sizeof(spare)), NULL) : 0;
     }
     /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): g_autofree frees it */
     return err;
@@ -324,7 +326,7 @@ static int add_unlocated_value(struct adoption *ad, uint64_t file, struct bytes 
         put_be64(unlocated.checksum, m.pages[i].checksum);
         unlocated.page.number = (uint8_t)i;
         if (m.pages[i].place.file == file && !m.pages[i].is_bad)
-            err = page_sorter_add(ad->unlocated, &unlocated);
+            err = sorter_add(ad->unlocated, bytes_of(&unlocated, sizeof(unlocated)), NULL);
     }
     return err;
 }
@@ -338,21 +340,34 @@ static int add_unlocated_pages(struct adoption *ad, uint64_t file, const GArray 
     return err;
 }
 
+/* Copies the next record. 1, 0 after the last one, or an error. */
+static int next_record(struct sorter *s, void *ret, size_t size)
+{
+    struct bytes record;
+    const int rc = sorter_next(s, &record, NULL);
+    if (rc != 0)
+        return MIN(rc, 0);
+    if (record.n != size)
+        return -ERR_IO; /* the disk has changed its length */
+    memcpy(ret, record.p, size);
+    return 1;
+}
+
 static int join(struct adoption *ad)
 {
     struct spare_page spare;
     struct unlocated_page unlocated;
     for (int order = 0, more = 1;;) {
         if (order <= 0)
-            more = page_sorter_next(ad->spare, &spare);
+            more = next_record(ad->spare, &spare, sizeof(spare));
         if (order >= 0 && more > 0)
-            more = page_sorter_next(ad->unlocated, &unlocated);
+            more = next_record(ad->unlocated, &unlocated, sizeof(unlocated));
         if (more <= 0 || ad->arrival->cancel)
             return more <= 0 ? more : -ERR_CANCELED;
         order = memcmp(spare.checksum, unlocated.checksum, sizeof(spare.checksum));
         struct match match = {unlocated.page, spare.place};
         memcpy(match.checksum, spare.checksum, sizeof(match.checksum));
-        int err = order == 0 ? page_sorter_add(ad->matches, &match) : 0;
+        int err = order == 0 ? sorter_add(ad->matches, bytes_of(&match, sizeof(match)), NULL) : 0;
         if (err < 0)
             return err;
     }
@@ -405,7 +420,7 @@ static int take_matches(struct adoption *ad, struct match *next)
         if (err < 0)
             return err;
         for (; more > 0 && memcmp(next->page.key, key.p, key.n) == 0;
-             more = page_sorter_next(ad->matches, next))
+             more = next_record(ad->matches, next, sizeof(*next)))
             note_match(ad, &d->map, next, candidates);
         for (unsigned i = 0; i < pages_for(d->map.size); i++)
             if (candidates[i].file && is_confirmed(&d->map, candidates, i))
@@ -415,11 +430,9 @@ static int take_matches(struct adoption *ad, struct match *next)
     return err < 0 ? err : more;
 }
 
-static struct page_sorter *create_sorter(const struct pages *p, const char *name,
-                                         size_t record_size)
+static struct sorter *create_sorter(const struct pages *p)
 {
-    g_autofree char *path = g_build_filename(p->config.dir, name, NULL);
-    return page_sorter_create(p->config.files, path, record_size, SORT_BYTES);
+    return sorter_create_in(p->config.files, p->config.dir, SORT_BYTES);
 }
 
 static int adopt_by_checksum(struct adoption *ad)
@@ -427,22 +440,22 @@ static int adopt_by_checksum(struct adoption *ad)
     struct arrival *a = ad->arrival;
     struct match next;
     int result = 0;
-    ad->spare = create_sorter(a->store, "spare.sort", sizeof(struct spare_page));
-    ad->unlocated = create_sorter(a->store, "homeless.sort", sizeof(struct unlocated_page));
-    ad->matches = create_sorter(a->store, "matches.sort", sizeof(struct match));
+    ad->spare = create_sorter(a->store);
+    ad->unlocated = create_sorter(a->store);
+    ad->matches = create_sorter(a->store);
     for (guint i = 0; result == 0 && i < ad->files->len; i++)
         result = a->cancel ? -ERR_CANCELED : add_spare_pages(ad, i);
-    if (result == 0 && page_sorter_count(ad->spare) > 0)
+    if (result == 0 && ad->has_spare)
         result = walk_missing(ad, add_unlocated_pages);
     if (result == 0)
         result = join(ad);
-    page_sorter_destroy(TAKE(ad->spare));
-    page_sorter_destroy(TAKE(ad->unlocated));
+    sorter_destroy(TAKE(ad->spare));
+    sorter_destroy(TAKE(ad->unlocated));
     if (result == 0)
-        result = page_sorter_next(ad->matches, &next);
+        result = next_record(ad->matches, &next, sizeof(next));
     while (result > 0)
         result = a->cancel ? -ERR_CANCELED : take_matches(ad, &next);
-    page_sorter_destroy(TAKE(ad->matches));
+    sorter_destroy(TAKE(ad->matches));
     return result;
 }
 

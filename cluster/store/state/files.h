@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * files.h - the file system under the stores, for transfers and page files: the real one, or the
- * simulator's (tests/lib/files_mem.h).
+ * files.h - the file system under the stores, for transfers, page files and sorts: the real one, or
+ * the simulator's (tests/lib/files_mem.h).
  *
  * Any thread. Every call but a FILE_READ_CACHED may sleep for the disk. All return 0 or a code of
  * err.h; -ERR_NOT_FOUND if a file or directory that must exist does not.
@@ -32,6 +32,8 @@ struct store_files {
     int (*read_at)(struct store_file *f, void *p, size_t n, uint64_t offset, enum file_read how);
     /* An empty file. One that had the name is unlinked, so its other links keep their contents. */
     int (*create)(struct store_files *fs, const char *path, struct store_file **ret);
+    /* An empty file without a name, to append to and to read. It is gone after close, or a crash. */
+    int (*create_temporary)(struct store_files *fs, const char *dir, struct store_file **ret);
     int (*append)(struct store_file *f, struct bytes data);
     int (*append_hole)(struct store_file *f, uint64_t n); /* zeros, where there are no holes */
     int (*sync)(struct store_file *f);

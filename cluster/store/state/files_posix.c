@@ -165,6 +165,22 @@ static int posix_create(struct store_files *fs UNUSED, const char *path, struct 
     return 0;
 }
 
+/* Not O_TMPFILE, which NFS lacks. */
+static int posix_create_temporary(struct store_files *fs UNUSED, const char *dir,
+                                  struct store_file **ret)
+{
+    g_autofree char *path = g_build_filename(dir, "raftfs-XXXXXX", NULL);
+    int fd = g_mkstemp_full(path, O_RDWR | O_CLOEXEC, 0600);
+    const int err = result_of(fd < 0 ? fd : unlink(path));
+    if (err < 0) {
+        close_fd(&fd);
+        return err;
+    }
+    *ret = g_new(struct store_file, 1);
+    **ret = (struct store_file){.fd = fd};
+    return 0;
+}
+
 static int posix_append(struct store_file *f, struct bytes data)
 {
     if (fd_write_all(f->fd, data) < 0)
@@ -321,6 +337,7 @@ struct store_files *store_files_posix(void)
         .open = posix_open,
         .read_at = posix_read_at,
         .create = posix_create,
+        .create_temporary = posix_create_temporary,
         .append = posix_append,
         .append_hole = posix_append_hole,
         .sync = posix_sync,

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 encrypted = {'BACKUP_ENCRYPTED': '1'} # keyed.h
-foreach name : ['chain', 'damage', 'directory', 'formats', 'gaps', 'key', 'retention', 'settings_file', 'sorter', 'stream', 'verified']
+foreach name : ['chain', 'damage', 'directory', 'formats', 'gaps', 'key', 'retention', 'settings_file', 'stream', 'verified']
   program = executable('test_backup_' + name, name + '.c', 'made.c',
     include_directories: root, implicit_include_directories: false,
     link_args: name == 'damage' ? ['-Wl,--wrap=read'] : [],
