@@ -34,5 +34,6 @@ int parallel_run(size_t n, size_t threads, parallel_fn *each, void *ctx)
     run(&w);
     while (started)
         pthread_join(others[--started], NULL);
+    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): g_autofree frees it */
     return w.error;
 }

@@ -183,6 +183,7 @@ static void sift_down(struct merge *m, size_t i)
 {
     struct cursor **heap = m->heap;
     for (size_t child; (child = 2 * i + 1) < m->n; i = child) {
+        /* NOLINTNEXTLINE(clang-analyzer-security.ArrayBound): the heap has m->n cursors */
         if (child + 1 < m->n && bytes_cmp(heap[child + 1]->record, heap[child]->record) < 0)
             child++;
         struct cursor *parent = heap[i];

@@ -31,7 +31,7 @@ TEST(a_descriptor_arrives_though_its_number_goes_to_another)
 {
     const int file = memfd_create("output", MFD_CLOEXEC);
     int fds[64];
-    assert_in_range(file, 3, ARRAY_LEN(fds) - 2);
+    ASSERT(file > 2 && file + 1 < (int)ARRAY_LEN(fds));
     for (int i = 0; i <= file; i++)
         fds[i] = SPAWN_DEV_NULL;
     fds[file + 1] = file;
