@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/text/refusal.h"
+#include "cluster/client/await.h"
 #include "cluster/ctl/shard_meter.h"
 #include "cluster/ctl/commands.h"
 #include "cluster/ctl/compare.h"
@@ -143,9 +144,8 @@ static int check_start(const struct check *k, uint32_t gid, const uint32_t *node
     for (;;) {
         int err = check_start_once(k, gid, nodes, n, ret, msg);
         if (err == 0 || err == -ERR_DENIED || err == -ERR_INVALID || err == -ERR_TLS ||
-            clock_mono_ns() >= until_ns) /* asking a node that hangs takes time, too */
+            !await_again(until_ns, PAUSE_MS * 1000))
             return err;
-        g_usleep(PAUSE_MS * 1000);
     }
 }
 

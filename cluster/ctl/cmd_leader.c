@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/text/refusal.h"
+#include "cluster/client/await.h"
+#include "cluster/client/query.h"
 #include "cluster/ctl/commands.h"
 
 #define RETRY_US 100000
@@ -16,26 +18,15 @@ struct asked {
 static int leader_ask_node(struct ctl *ctl, struct client *c, uint32_t node,
                            const struct msg_leader_move *m, struct asked *ret)
 {
-    struct enc CLEANUP(enc_finish) e = {0};
-    struct arena a = {0};
-    struct buf *CLEANUP(buf_unref) body = NULL;
-    struct errmsg msg = {""};
-    struct msg_status s;
-    unsigned type;
-    enc_leader_move(&e, m);
-    int err = client_ask_node_msg(c, node, MSG_leader_move, enc_view(&e), ctl->timeout_s * 1000,
-                                  &type, &body, &msg);
+    struct arena CLEANUP(arena_finish) a = {0};
+    struct msg_status s = {0};
+    int err = CLIENT_QUERY(c, node, ctl->timeout_s * 1000, leader_move, m, status, &a, &s, NULL);
     if (err < 0)
         return err;
-    if (type == MSG_status && dec_status(buf_bytes(body), &a, &s) == 0) {
-        *ret = (struct asked){.status = s.status, .leader = s.leader};
-        if (s.status != 0)
-            (void)refusal_set(&ret->why, s.status, node, s.detail);
-    } else {
-        err = -ERR_INVALID;
-    }
-    arena_finish(&a);
-    return err;
+    *ret = (struct asked){.status = s.status, .leader = s.leader};
+    if (s.status != 0)
+        (void)refusal_set(&ret->why, s.status, node, s.detail);
+    return 0;
 }
 
 static bool leads_not(const struct asked *a)
@@ -68,8 +59,9 @@ static int leader_await(struct ctl *ctl, struct client *c, const struct msg_lead
 {
     const uint64_t until = clock_mono_ns() + ctl->timeout_s * UINT64_C(1000000000);
     int err;
-    while ((err = leader_ask(ctl, c, m, ret)) == -ERR_NOT_LEADER && clock_mono_ns() < until)
-        g_usleep(RETRY_US);
+    do
+        err = leader_ask(ctl, c, m, ret);
+    while (err == -ERR_NOT_LEADER && await_again(until, RETRY_US));
     return err;
 }
 

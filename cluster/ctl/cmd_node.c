@@ -12,6 +12,7 @@
 #include "cluster/base/clock.h"
 #include "cluster/base/search.h"
 #include "cluster/base/text/key_text.h"
+#include "cluster/client/await.h"
 #include "cluster/ctl/commands.h"
 #include "cluster/ctl/drain.h"
 #include "cluster/ctl/lockout.h"
@@ -107,14 +108,14 @@ int node_tell_clients(struct node_cmd *c, uint32_t node, const char *address)
 
 int node_look(struct node_cmd *c, struct homes *now, struct errmsg *msg)
 {
-    for (;; g_usleep(RETRY_US)) {
-        int err = members_ask(c->client, c->deadline_ns, &now->members, msg);
+    int err;
+    do {
+        err = members_ask(c->client, c->deadline_ns, &now->members, msg);
         if (err < 0)
             return err;
         err = homes_look(c->client, now, msg);
-        if (err == 0 || clock_mono_ns() >= c->deadline_ns)
-            return err;
-    }
+    } while (err < 0 && await_again(c->deadline_ns, RETRY_US));
+    return err;
 }
 
 struct delay {
@@ -305,9 +306,9 @@ static int vacate_together(struct node_cmd *c)
 {
     struct errmsg msg = {""};
     int err;
-    while ((err = removal_prepare(c->client, &c->removed, c->deadline_ns, &msg)) == -ERR_BUSY &&
-           clock_mono_ns() < c->deadline_ns)
-        g_usleep(RETRY_US);
+    do
+        err = removal_prepare(c->client, &c->removed, c->deadline_ns, &msg);
+    while (err == -ERR_BUSY && await_again(c->deadline_ns, RETRY_US));
     if (err < 0)
         return ctl_error("node remove: %s", msg.text[0] ? msg.text : err_text(err));
     return node_vacate(c, "remove") < 0 ? CTL_FAILED : CTL_OK;
@@ -360,9 +361,9 @@ static int check_new_id(struct node_cmd *c, const struct cluster_init_node *node
         return ctl_error("node: the id n%u is taken by the member at %s: choose a new one",
                          node->id, at);
     /* No reply lists removed ids, but the leader says why it cannot promote a non-member. */
-    while ((err = members_change(c->client, MEMBER_PROMOTE, node->id, "", c->deadline_ns, &msg)) ==
-           -ERR_BUSY)
-        g_usleep(RETRY_US);
+    do
+        err = members_change(c->client, MEMBER_PROMOTE, node->id, "", c->deadline_ns, &msg);
+    while (err == -ERR_BUSY && await_again(c->deadline_ns, RETRY_US));
     if (err == -ERR_REMOVED)
         return ctl_error("node: n%u was removed: an id is never used twice, choose a new one",
                          node->id);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 #include "cluster/base/clock.h"
+#include "cluster/client/await.h"
 #include "cluster/ctl/commands.h"
 #include "cluster/ctl/ctl_survey.h"
 #include "cluster/ctl/lost_files.h"
@@ -58,8 +59,9 @@ static int look_again(const struct ctl *ctl, struct client *c, struct look *l, s
 {
     const uint64_t deadline_ns = deadline_of(ctl);
     int err;
-    while ((err = look_once(c, deadline_ns, l, msg)) < 0 && clock_mono_ns() < deadline_ns)
-        g_usleep(POLL_US);
+    do
+        err = look_once(c, deadline_ns, l, msg);
+    while (err < 0 && await_again(deadline_ns, POLL_US));
     return err;
 }
 
@@ -150,9 +152,8 @@ static int start(const struct ctl *ctl, struct client *c, struct look *l, struct
         return errmsg_set(msg, err, "only an administrator may start a scrub: use admin.conf");
     const uint64_t deadline_ns = deadline_of(ctl);
     while (err == 0 && l->summary.state.request <= before) {
-        if (clock_mono_ns() >= deadline_ns)
+        if (!await_again(deadline_ns, POLL_US))
             return errmsg_set(msg, -ERR_TIMEOUT, "the scrub has not started; see raftfsctl health");
-        g_usleep(POLL_US);
         err = look_again(ctl, c, l, msg);
     }
     return err;

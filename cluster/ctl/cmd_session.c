@@ -7,10 +7,10 @@
 #include "cluster/base/clock.h"
 #include "cluster/base/level.h"
 #include "cluster/base/text/key_text.h"
-#include "cluster/base/text/refusal.h"
+#include "cluster/client/await.h"
 #include "cluster/ctl/commands.h"
 #include "cluster/survey/health/health_evicted.h"
-#include "cluster/survey/members.h"
+#include "cluster/survey/leader_query.h"
 #include "cluster/survey/records.h"
 #include "cluster/survey/session_list.h"
 
@@ -119,46 +119,35 @@ static const struct session_seen *find(const struct session_list *s, const char 
 
 static int end(struct client *c, uint64_t id, uint64_t deadline_ns, struct errmsg *msg)
 {
-    struct enc e CLEANUP(enc_finish) = {0};
     struct arena a CLEANUP(arena_finish) = {0};
-    const struct msg_session_evict m = {id};
     struct msg_session_reply reply;
-    struct buf *b = NULL;
-    enc_session_evict(&e, &m);
-    int err =
-        members_get(c, MSG_session_evict, enc_view(&e), MSG_session_reply, deadline_ns, &b, msg);
-    if (err == 0 && dec_session_reply(buf_bytes(b), &a, &reply) < 0)
-        err = errmsg_set(msg, -ERR_INVALID, "unexpected reply from the leader");
+    const int err = LEADER_QUERY(c, deadline_ns, session_evict, &(struct msg_session_evict){id},
+                                 session_reply, &a, &reply, msg);
     /* A missing session is no error. It may have timed out, or an earlier copy of this request may
      * have ended it, whose answer was lost. */
-    if (err == 0 && reply.status && reply.status != ERR_NO_SESSION)
-        err = refusal_set(msg, reply.status, 0, BYTES_NONE);
-    buf_unref(b);
-    return err;
+    return err == -ERR_NO_SESSION ? 0 : err;
 }
 
 /* Waits until the session is no longer listed. Only then has every group heard of its end and
  * released its locks. */
 static int await_end(struct client *c, uint64_t id, uint64_t deadline_ns, struct errmsg *msg)
 {
-    bool listed = true;
-    while (listed && clock_mono_ns() < deadline_ns) {
+    do {
         struct arena a CLEANUP(arena_finish) = {0};
         struct counter *live;
         size_t n;
         int err = client_sessions(c, &a, &live, &n);
         if (err)
             return errmsg_set(msg, err, "it has ended; %s", err_text(err));
-        listed = false;
+        bool listed = false;
         for (size_t i = 0; i < n; i++)
             listed |= live[i].value == id;
-        if (listed)
-            g_usleep(PAUSE_US);
-    }
-    return listed ? errmsg_set(msg, -ERR_TIMEOUT,
-                               "it has ended, but a group has not learned that yet, so its locks "
-                               "are still held; see raftfsctl status")
-                  : 0;
+        if (!listed)
+            return 0;
+    } while (await_again(deadline_ns, PAUSE_US));
+    return errmsg_set(msg, -ERR_TIMEOUT,
+                      "it has ended, but a group has not learned that yet, so its locks are still "
+                      "held; see raftfsctl status");
 }
 
 struct eviction {
@@ -179,9 +168,8 @@ static uint64_t deadline_of(const struct eviction *e)
 /* -ERR_NOT_FOUND: the cluster does not know the session any more. */
 static int end_and_record(struct eviction *e, uint64_t id)
 {
-    struct enc body CLEANUP(enc_finish) = {0};
-    enc_eviction(&body, &(struct msg_eviction){.op = EVICTION_RECORD, .client = id});
-    int err = members_tell(e->client, MSG_eviction, enc_view(&body), deadline_of(e), &e->msg);
+    const struct msg_eviction m = {.op = EVICTION_RECORD, .client = id};
+    int err = LEADER_TELL(e->client, deadline_of(e), eviction, &m, &e->msg);
     e->was_live = err == 0;
     return err == -ERR_NO_SESSION ? 0 : err;
 }

@@ -11,6 +11,7 @@
 #include "cluster/base/text/command_line.h"
 #include "cluster/base/text/nearest.h"
 #include "cluster/base/net.h"
+#include "cluster/client/await.h"
 #include "cluster/client/conf.h"
 #include "cluster/ctl/command.h"
 #include "cluster/ctl/store_hint.h"
@@ -120,9 +121,9 @@ bool ctl_has_level(const struct ctl *ctl, struct client *c, unsigned level, cons
 {
     constexpr unsigned poll_us = 100000;
     const uint64_t deadline_ns = clock_deadline(ctl->timeout_s * UINT64_C(1000));
-    while (client_level(c) < level && clock_mono_ns() < deadline_ns &&
-           client_probe(c, ctl->timeout_s * 1000, NULL) == 0)
-        g_usleep(poll_us);
+    while (client_level(c) < level && client_probe(c, ctl->timeout_s * 1000, NULL) == 0 &&
+           await_again(deadline_ns, poll_us))
+        continue;
     if (client_level(c) >= level)
         return true;
     (void)ctl_error("%s needs feature level %u, but the cluster is at %u; "

@@ -2,6 +2,7 @@
 #include "cluster/ctl/known_certs.h"
 
 #include "cluster/base/clock.h"
+#include "cluster/client/await.h"
 #include "cluster/ctl/await_applied.h"
 #include "cluster/setup/cluster_cert.h"
 #include "cluster/setup/cluster_files.h"
@@ -64,9 +65,10 @@ static int fetch_page(GArray *all, struct client *c, uint64_t *after, uint64_t d
     struct arena a CLEANUP(arena_finish) = {0};
     struct msg_cert_list_reply reply;
     int err;
-    while ((err = LEADER_QUERY(c, deadline_ns, cert_list, &(struct msg_cert_list){*after},
-                               cert_list_reply, &a, &reply, msg)) == -ERR_BUSY)
-        g_usleep(RETRY_US);
+    do
+        err = LEADER_QUERY(c, deadline_ns, cert_list, &(struct msg_cert_list){*after},
+                           cert_list_reply, &a, &reply, msg);
+    while (err == -ERR_BUSY && await_again(deadline_ns, RETRY_US));
     if (err < 0)
         return err;
     for (uint32_t i = 0; i < reply.n_certs; i++) {

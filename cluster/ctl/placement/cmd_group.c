@@ -14,6 +14,7 @@
 #include "cluster/base/identity.h"
 #include "cluster/base/proto/counters.h"
 #include "cluster/base/text/key_text.h"
+#include "cluster/client/await.h"
 #include "cluster/survey/answers.h"
 #include "cluster/ctl/placement/change.h"
 #include "cluster/ctl/commands.h"
@@ -21,6 +22,7 @@
 #include "cluster/ctl/placement/homes.h"
 #include "cluster/ctl/placement/manual_mode.h"
 #include "cluster/setup/cluster_init.h"
+#include "cluster/survey/leader_query.h"
 
 #define ASK_MS   3000
 #define PAUSE_US 50000
@@ -69,7 +71,6 @@ static void choose(const struct group_cmd *c, struct capacity_group *h)
 static int group_make(struct group_cmd *c, uint32_t gid)
 {
     struct capacity_group *h = &c->made[c->n_made];
-    struct enc e CLEANUP(enc_finish) = {0};
     struct group_member members[VOTERS_MAX];
     *h = c->given;
     h->gid = gid;
@@ -78,17 +79,13 @@ static int group_make(struct group_cmd *c, uint32_t gid)
     for (unsigned i = 0; i < h->home.n; i++)
         members[i].node = h->home.ids[i];
     const struct msg_group_create m = {gid, h->home.n, members};
-    enc_group_create(&e, &m);
-    for (;;) {
-        struct errmsg msg = {""};
-        int err = members_tell(c->client, MSG_group_create, enc_view(&e), c->deadline_ns, &msg);
-        if (err == 0)
-            break;
-        if (err != -ERR_BUSY || clock_mono_ns() >= c->deadline_ns)
-            return ctl_error("group create: group %u: %s", gid,
-                             msg.text[0] ? msg.text : err_text(err));
-        g_usleep(BUSY_US);
-    }
+    struct errmsg msg = {""};
+    int err;
+    do
+        err = LEADER_TELL(c->client, c->deadline_ns, group_create, &m, &msg);
+    while (err == -ERR_BUSY && await_again(c->deadline_ns, BUSY_US));
+    if (err < 0)
+        return ctl_error("group create: group %u: %s", gid, msg.text[0] ? msg.text : err_text(err));
     if (!is_known(c, gid) && c->all.n_groups < GROUPS_MAX)
         c->all.groups[c->all.n_groups++] = *h;
     homes_warn_of_crowding(&c->all.zones, &(struct node_set){0}, h);
@@ -126,11 +123,9 @@ static unsigned without_leader(const struct group_cmd *c)
 
 static void await_leaders(struct group_cmd *c)
 {
-    while (without_leader(c) > 0 && clock_mono_ns() < c->deadline_ns) {
+    do
         ask_leaders(c);
-        if (without_leader(c) > 0)
-            g_usleep(PAUSE_US);
-    }
+    while (without_leader(c) > 0 && await_again(c->deadline_ns, PAUSE_US));
 }
 
 static int wait_led(struct group_cmd *c)

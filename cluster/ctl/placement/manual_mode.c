@@ -36,18 +36,20 @@ int manual_mode_enter(struct ctl *ctl, struct client *c, const char *what, bool 
     return ctl_error("%s: %s", what, msg.text[0] ? msg.text : err_text(err));
 }
 
+static bool awaits_sizes(const struct balance_status *s)
+{
+    return !s->complete && s->now.n_shards > 0 && s->phase == BALANCE_AWAITS_SIZES;
+}
+
 int manual_mode_ask_sizes(struct client *c, uint64_t deadline_ns, struct balance_status **status,
                           struct errmsg *msg)
 {
     const uint64_t began_ns = clock_mono_ns();
-    for (uint64_t waited_ns = 0;; waited_ns = clock_mono_ns() - began_ns) {
-        int err = balance_status_ask(c, false, deadline_ns + waited_ns, status, msg);
-        const struct balance_status *s = *status;
-        if (err < 0 || s->complete || s->now.n_shards == 0 || s->phase != BALANCE_AWAITS_SIZES ||
-            waited_ns >= SIZES_NS)
-            return err;
-        g_usleep(POLL_US);
-    }
+    int err;
+    do
+        err = balance_status_ask(c, false, deadline_ns + (clock_mono_ns() - began_ns), status, msg);
+    while (err == 0 && awaits_sizes(*status) && await_again(began_ns + SIZES_NS, POLL_US));
+    return err;
 }
 
 static uint64_t bytes_on_node(const struct capacity *c, const struct capacity *homes,
