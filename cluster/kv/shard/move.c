@@ -7,7 +7,12 @@
  * CLOSE, for write delegations are not back yet; of
  * FREEZE, for prepared transactions hold locks; of DELETE, for there is more; of INSTALL, for the
  * old owner knows of sessions that have ended and this group does not: it has dropped their
- * results, so here their requests would be executed once more.
+ * results, so here their requests would be executed once more. STAGE is BUSY for a body with lost
+ * pages, until this group has pages too.
+ *
+ * CONFIG_NUM: the step is of another configuration than the shard's. WRONG_GROUP: the shard is not
+ * here. INVALID: the step before is missing. MOVING: another move has not ended; of KEEP, the shard
+ * was handed over already.
  */
 #include "cluster/kv/apply.h"
 #include "cluster/kv/lost/lost_body.h"

@@ -1,5 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* prepare.c - the participant of a transaction over several groups: PREPARE, COMMIT and ABORT. */
+/*
+ * prepare.c - the participant of a transaction over several groups: PREPARE, COMMIT and ABORT.
+ *
+ * PREPARE is answered with the vote. The part is prepared if that is OK, FAILED or TOO_BIG. It is
+ * not after BUSY, WRONG_GROUP, NO_SESSION, INVALID, or STALE: the attempt is over.
+ *
+ * OUTCOME may be repeated. STALE: the opposite outcome is logged. NOT_FOUND: it commits something
+ * that was never prepared.
+ */
 #include "cluster/kv/apply.h"
 
 /* --- PREPARE ---------------------------------------------------------------------------------- */

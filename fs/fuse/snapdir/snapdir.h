@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * snapdir.h - DIR/.snap: the snapshots of a directory, and all files in them. README.md has the rules.
+ * snapdir.h - DIR/.snap: the snapshots of a directory, and all files in them. ../README.md has the rules.
  *
  * The request handlers call these functions for the nodes that snapdir_is selects. Those that take a request and
  * return nothing reply to it. The others return 0, a count or a negative errno. Any worker may call them.
