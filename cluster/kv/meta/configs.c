@@ -69,7 +69,8 @@ static void set_way(struct configs *s, unsigned shard, enum shard_way way)
 }
 
 /* Number of the latest and what is on its way to it: one row, small and often written while shards
- * move. */
+ * move. It is le64 number, and for each such shard a be16 item and the le32 gid that it comes from.
+ * The item is the shard, with its way less WAY_GOES in the top two bits. */
 static void put_pending(const struct configs *s, struct round *r, struct arena *a)
 {
     uint8_t *p = arena_alloc(a, PENDING_HEAD + (size_t)s->n_pending * PENDING_ITEM);
