@@ -176,14 +176,14 @@ enum room_verdict {
  * after the entry (index, index_term), which is committed. sender: the only member whose state it
  * takes; 0: any. A member that would send its state answers REFILL_OFFER; verified: it has just read
  * all of its store. */
-enum refill_wish {
+enum refill_request {
     REFILL_NOT_NOW = 0,
     REFILL_WORKING = 1, /* it wants offers, and votes and applies until it takes one */
     REFILL_HALTED = 2,  /* it wants offers, and is silent */
     REFILL_SEND = 3,    /* it has taken the offer of `sender` */
 };
 #define REFILL_ASK_FIELDS(F, L)                                                                    \
-    F(U32, gid) F(U64, term) F(U64, index) F(U64, index_term) F(U8, wish) F(U32, sender)
+    F(U32, gid) F(U64, term) F(U64, index) F(U64, index_term) F(U8, request) F(U32, sender)
 #define REFILL_OFFER_FIELDS(F, L) F(U32, gid) F(U8, verified)
 
 /* Level 11, between members. LIFE: how far the sender has got (cluster/node/member/lives.h). LOG_END answers

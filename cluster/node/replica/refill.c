@@ -236,7 +236,7 @@ static const struct peer *nth_node(const struct node *n, unsigned i)
     return i - n->n_peers < n->n_guests ? n->guests[i - n->n_peers] : NULL;
 }
 
-static enum refill_wish wish_of(const struct group *g)
+static enum refill_request request_of(const struct group *g)
 {
     if (g->refill->sender != RAFT_NONE && !g->rebuild)
         return REFILL_SEND;
@@ -255,7 +255,7 @@ static void ask_all(struct group *g)
         .term = s.term,
         .index = s.first - 1,
         .index_term = raft_term_at(g->raft, s.first - 1),
-        .wish = (uint8_t)wish_of(g),
+        .request = (uint8_t)request_of(g),
         .sender = wanted_sender(g),
     };
     const struct peer *p;

@@ -49,7 +49,7 @@ bool refill_is_asking(const struct group *g, raft_id id)
 
 /* A state that differed in a scrub replaces none that still works. It fills a halted replica only from
  * the leader, which an administrator chooses for that, or from the other one of two voters. */
-static bool is_trusted(const struct group *g, enum refill_wish wish)
+static bool is_trusted(const struct group *g, enum refill_request request)
 {
     struct raft_status s;
     raft_get_status(g->raft, &s);
@@ -58,7 +58,7 @@ static bool is_trusted(const struct group *g, enum refill_wish wish)
         return false;
     if (!PARTS_ANY(g, distrusts))
         return true;
-    return wish != REFILL_WORKING && (leads || raft_get_conf(g->raft)->n_voters <= 2);
+    return request != REFILL_WORKING && (leads || raft_get_conf(g->raft)->n_voters <= 2);
 }
 
 static bool is_free_for(const struct group *g, raft_id to)
@@ -77,16 +77,16 @@ static bool may_offer(const struct group *g, raft_id to, const struct msg_refill
     if (g->applied < MAX(m->index, 1) || !conf_has(conf, n->config.id) || !conf_has(conf, to) ||
         !peer_find(n, to))
         return false;
-    if (m->wish == REFILL_WORKING && group_is_leader(g) && !transfer_can_spare(g, to))
+    if (m->request == REFILL_WORKING && group_is_leader(g) && !transfer_can_spare(g, to))
         return false;
-    return is_trusted(g, (enum refill_wish)m->wish) && is_free_for(g, to);
+    return is_trusted(g, (enum refill_request)m->request) && is_free_for(g, to);
 }
 
 int serve_refill_ask(struct conn *c, uint64_t id, struct bytes body)
 {
     struct node *n = c->node;
     struct msg_refill_ask m;
-    if (dec_refill_ask(body, &n->scratch, &m) < 0 || m.wish > REFILL_SEND)
+    if (dec_refill_ask(body, &n->scratch, &m) < 0 || m.request > REFILL_SEND)
         return MALFORMED;
     struct group *g = node_group(n, m.gid);
     if (!g || n->starting)
@@ -97,13 +97,13 @@ int serve_refill_ask(struct conn *c, uint64_t id, struct bytes body)
         return 0;
     raft_learn_commit(g->raft, m.term, m.index, m.index_term);
     group_touch(g);
-    const bool wanted = m.wish != REFILL_NOT_NOW && (m.sender == 0 || m.sender == n->config.id);
-    if (!wanted || m.wish != REFILL_SEND)
+    const bool wanted = m.request != REFILL_NOT_NOW && (m.sender == 0 || m.sender == n->config.id);
+    if (!wanted || m.request != REFILL_SEND)
         snapshot_refill_stop(g, asker.id);
     if (!wanted || (!snapshot_refills(g, asker.id) && !may_offer(g, asker.id, &m)))
         return 0;
     g->refill_offers->offered = asker;
-    if (m.wish == REFILL_SEND)
+    if (m.request == REFILL_SEND)
         snapshot_refill(g, asker.id, m.index);
     const struct msg_refill_offer offer = {.gid = g->gid, .verified = refill_is_verified(g)};
     CONN_ANSWER(n, c->token, refill_offer, 0, &offer);
