@@ -9,7 +9,6 @@
 #define WRITE_BYTES    KIB(256)
 #define READ_BYTES_MIN KIB(16) /* of a run's buffer */
 #define READ_BYTES_MAX MIB(1)
-#define MERGE_RUNS_MIN 16 /* however small the memory */
 static_assert(LENGTH_BYTES + SORTER_RECORD_MAX <= READ_BYTES_MIN, "a buffer holds any record");
 
 /* A record in memory. */
@@ -32,9 +31,8 @@ struct cursor {
     uint8_t buffer[];
 };
 
-/* Reads several runs as one. */
+/* Reads all runs as one. */
 struct merge {
-    struct store_file *file;
     size_t buffer_bytes;
     struct cursor **heap; /* those that have records left, the lowest first */
     size_t n;
@@ -114,12 +112,6 @@ static int flush(struct sorter *s)
     return err;
 }
 
-static int begin_run(struct sorter *s)
-{
-    g_array_append_val(s->runs, ((struct run){s->size}));
-    return s->file ? 0 : s->fs->create_temporary(s->fs, s->dir, &s->file);
-}
-
 static int write_record(struct sorter *s, struct bytes record)
 {
     const int err = s->unwritten.n + LENGTH_BYTES + record.n > WRITE_BYTES ? flush(s) : 0;
@@ -130,22 +122,18 @@ static int write_record(struct sorter *s, struct bytes record)
     return err;
 }
 
-static int end_run(struct sorter *s)
-{
-    g_array_index(s->runs, struct run, s->runs->len - 1).end = s->size;
-    return flush(s);
-}
-
 /* Turns the records in memory into a run. */
 static int spill(struct sorter *s)
 {
-    int err = begin_run(s);
+    const uint64_t offset = s->size;
     sort_entries(s);
+    int err = s->file ? 0 : s->fs->create_temporary(s->fs, s->dir, &s->file);
     for (guint i = 0; err == 0 && i < s->entries->len; i++)
         err = write_record(s, record_of(s, &g_array_index(s->entries, struct entry, i)));
+    g_array_append_val(s->runs, ((struct run){offset, s->size}));
     g_array_set_size(s->entries, 0);
     enc_reset(&s->records);
-    return err < 0 ? err : end_run(s);
+    return err < 0 ? err : flush(s);
 }
 
 /* --- merging runs ----------------------------------------------------------------------------- */
@@ -162,7 +150,7 @@ static int refill(const struct sorter *s, struct cursor *c)
     memmove(c->buffer, c->rest.p, kept);
     c->rest = bytes_of(c->buffer, kept + n);
     c->unread.offset += n;
-    return s->fs->read_at(s->merge.file, c->buffer + kept, n, c->unread.offset - n, FILE_READ_ANY);
+    return s->fs->read_at(s->file, c->buffer + kept, n, c->unread.offset - n, FILE_READ_ANY);
 }
 
 static int advance(const struct sorter *s, struct cursor *c)
@@ -173,7 +161,7 @@ static int advance(const struct sorter *s, struct cursor *c)
         return err;
     const size_t n = has_record(c->rest) ? get_be16(c->rest.p) : 0;
     if (n == 0 || n > SORTER_RECORD_MAX)
-        return -ERR_IO;
+        return -ERR_CORRUPT;
     c->record = bytes_of(c->rest.p + LENGTH_BYTES, n);
     c->rest = bytes_of(c->record.p + n, c->rest.n - LENGTH_BYTES - n);
     return 0;
@@ -194,17 +182,19 @@ static void sift_down(struct merge *m, size_t i)
     }
 }
 
-/* The previous merge has reached its end. */
-static int begin_merge(struct sorter *s, const struct run *runs, size_t n)
+static int begin_merge(struct sorter *s)
 {
     struct merge *m = &s->merge;
-    int err = 0;
+    int err = s->entries->len > 0 ? spill(s) : 0;
+    const size_t n = s->runs->len;
+    g_free(g_array_steal(s->entries, NULL)); /* the buffers take the place of both */
+    enc_finish(&s->records);
     m->buffer_bytes = CLAMP(s->memory / n, READ_BYTES_MIN, READ_BYTES_MAX);
-    m->heap = g_renew(struct cursor *, m->heap, n);
-    m->has_given = false;
+    m->heap = g_new(struct cursor *, n);
     while (err == 0 && m->n < n) {
         struct cursor *c = g_malloc(sizeof(*c) + m->buffer_bytes);
-        *c = (struct cursor){.rest = {c->buffer}, .unread = runs[m->n]};
+        *c = (struct cursor){.rest = {c->buffer},
+                             .unread = g_array_index(s->runs, struct run, m->n)};
         m->heap[m->n++] = c;
         err = advance(s, c);
     }
@@ -232,46 +222,6 @@ static int merge_next(struct sorter *s, struct bytes *ret)
         return 1;
     *ret = m->heap[0]->record;
     return 0;
-}
-
-/* What was written becomes the input of merges, and the next run begins a new file. Returns the runs. */
-static GArray *turn_to_input(struct sorter *s)
-{
-    GArray *runs = s->runs;
-    if (s->merge.file)
-        s->fs->close(s->merge.file);
-    s->merge.file = TAKE(s->file);
-    s->size = 0;
-    s->runs = g_array_new(FALSE, FALSE, sizeof(struct run));
-    return runs;
-}
-
-static int merge_into_run(struct sorter *s, const struct run *runs, size_t n)
-{
-    struct bytes record;
-    int rc = begin_run(s);
-    if (rc == 0)
-        rc = begin_merge(s, runs, n);
-    while (rc == 0 && (rc = merge_next(s, &record)) == 0)
-        rc = write_record(s, record);
-    return rc < 0 ? rc : end_run(s);
-}
-
-static int begin_last_merge(struct sorter *s)
-{
-    const size_t most = MAX(s->memory / READ_BYTES_MIN, MERGE_RUNS_MIN);
-    int err = s->entries->len > 0 ? spill(s) : 0;
-    g_free(g_array_steal(s->entries, NULL)); /* the buffers take the place of both */
-    enc_finish(&s->records);
-    while (err == 0) {
-        g_autoptr(GArray) runs = turn_to_input(s);
-        const struct run *all = &g_array_index(runs, struct run, 0);
-        if (runs->len <= most)
-            return begin_merge(s, all, runs->len);
-        for (size_t i = 0; err == 0 && i < runs->len; i += most)
-            err = merge_into_run(s, all + i, MIN(most, runs->len - i));
-    }
-    return err;
 }
 
 /* --- the sorter ------------------------------------------------------------------------------- */
@@ -304,8 +254,6 @@ void sorter_destroy(struct sorter *s)
         return;
     if (s->file)
         s->fs->close(s->file);
-    if (s->merge.file)
-        s->fs->close(s->merge.file);
     for (size_t i = 0; i < s->merge.n; i++)
         g_free(s->merge.heap[i]);
     g_free(s->merge.heap);
@@ -321,7 +269,7 @@ void sorter_destroy(struct sorter *s)
 static int failed(const struct sorter *s, int err, struct errmsg *msg)
 {
     const char *why = err_from_errno(errno) == err ? strerror(errno) : err_text(err);
-    /* A short file must not pass for damage to the caller's own data. */
+    /* A damaged file must not pass for damage to the caller's own data. */
     return errmsg_set(msg, err == -ERR_CORRUPT ? -ERR_IO : err, "a temporary file in %s: %s%s",
                       s->dir, why, s->remedy);
 }
@@ -338,8 +286,8 @@ int sorter_add(struct sorter *s, struct bytes record, struct errmsg *msg)
 int sorter_next(struct sorter *s, struct bytes *ret, struct errmsg *msg)
 {
     int rc = 0;
-    if (s->file)
-        rc = begin_last_merge(s);
+    if (!s->is_reading && s->file)
+        rc = begin_merge(s);
     else if (!s->is_reading)
         sort_entries(s);
     s->is_reading = true;

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * sorter.h - sorts any number of records in bounded memory, in the order of bytes_cmp.
+ * sorter.h - sorts more records than fit in memory, in the order of bytes_cmp.
  *
- * What exceeds the memory goes to a temporary file of files.h as sorted runs, with two more bytes for each record. One
- * pass merges a run for each 16 KiB of memory. With more runs than that, earlier passes need twice the space.
+ * What exceeds the memory goes to a temporary file of files.h as sorted runs, with two more bytes for each record. All
+ * runs are merged in one pass, so no call works through the whole file, and a caller can stop between any two. Each run
+ * needs a buffer of at least 16 KiB for that. With SORTER_MEMORY, these exceed the memory beyond 1,024 runs.
  *
  * The file has no checksums, so a bad disk can change records. Errors are those of the file, and have a text. After
  * one, the sorter can only be destroyed. It waits for the disk; one thread at a time.

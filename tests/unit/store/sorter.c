@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/store/sorter.h"
+#include <errno.h>
 #include <stdlib.h>
 #include "tests/lib/files_mem.h"
 #include "tests/lib/t.h"
@@ -90,16 +91,15 @@ SORTER_TEST(any_number_of_records_comes_out_in_order)
         assert_sorts(sorter_create_in(fs, "/d", FEW_RECORDS), count, 4);
 }
 
-SORTER_TEST(runs_that_are_longer_than_their_buffers_are_merged_in_one_pass)
+SORTER_TEST(runs_may_be_longer_than_their_buffers)
 {
     assert_sorts(sorter_create_in(fs, "/d", KIB(512)), 2000, SORTER_RECORD_MAX);
-    assert_int_equal(n_files, 1);
 }
 
-SORTER_TEST(more_runs_than_the_memory_has_buffers_for_take_more_passes)
+SORTER_TEST(any_number_of_runs_is_merged_without_a_second_file)
 {
-    assert_sorts(sorter_create_in(fs, "/d", FEW_RECORDS), 10001, 4);
-    assert_int_equal(n_files, 3);
+    assert_sorts(sorter_create_in(fs, "/d", FEW_RECORDS), 1001, 4);
+    assert_int_equal(n_files, 1);
 }
 
 SORTER_TEST(the_file_has_no_name_that_a_crash_could_leave)
@@ -132,9 +132,9 @@ static int refuse_append(struct store_file *, struct bytes)
     return -ERR_NO_SPACE;
 }
 
-SORTER_TEST(a_disk_that_fills_up_during_a_merge_is_an_error)
+SORTER_TEST(a_disk_that_fills_up_before_the_last_run_is_an_error)
 {
-    struct sorter *CLEANUP(sorter_destroy) s = sorter_create_in(fs, "/d", 1);
+    struct sorter *CLEANUP(sorter_destroy) s = sorter_create_in(fs, "/d", FEW_RECORDS);
     struct bytes record;
     add_records(s, 100, 4);
     fs->append = refuse_append;
@@ -157,6 +157,18 @@ SORTER_TEST(a_length_that_exceeds_its_run_is_an_error)
     add_records(s, 10, 4);
     last_file->data.p[0] ^= 1;
     T_ERR(ERR_IO, sorter_next(s, &record, NULL));
+}
+
+SORTER_TEST(damage_is_not_explained_by_the_errno_of_an_earlier_call)
+{
+    struct sorter *CLEANUP(sorter_destroy) s = sorter_create_in(fs, "/d", 1);
+    struct errmsg msg = {""};
+    struct bytes record;
+    add_records(s, 10, 4);
+    last_file->data.p[0] ^= 1;
+    errno = ENOTTY;
+    T_ERR(ERR_IO, sorter_next(s, &record, &msg));
+    T_CONTAINS(msg.text, err_text(ERR_CORRUPT));
 }
 
 T_MAIN()
