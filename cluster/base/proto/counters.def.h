@@ -117,17 +117,17 @@
     M(raft_received, "raftfs_raft_received_total", COUNTER,                                        \
       "Messages received from other nodes.")                                                       \
     M(snapshots_sent, "raftfs_snapshots_sent_total", COUNTER,                                      \
-      "Snapshots sent to other nodes.")                                                            \
+      "State transfers sent to other nodes.")                                                      \
     M(snapshots_installed, "raftfs_snapshots_installed_total", COUNTER,                            \
-      "Snapshots received and installed.")                                                         \
+      "State transfers received and installed.")                                                   \
     M(snapshot_bytes_sent, "raftfs_snapshot_sent_bytes_total", COUNTER,                            \
-      "Snapshot bytes sent.")                                                                      \
+      "Bytes sent in state transfers.")                                                            \
     M(snapshot_bytes_received, "raftfs_snapshot_received_bytes_total", COUNTER,                    \
-      "Snapshot bytes received.")                                                                  \
+      "Bytes received in state transfers.")                                                        \
     M(snapshot_bytes_reused, "raftfs_snapshot_reused_bytes_total", COUNTER,                        \
-      "Snapshot bytes that this node already had.")                                                \
+      "Bytes of state transfers that this node already had.")                                      \
     M(snapshot_room_needed, "raftfs_snapshot_room_needed_bytes", GAUGE,                            \
-      "Free space that snapshots wait for, which do not fit this node's disk.")                    \
+      "Free space that state transfers to this node wait for.")                                    \
     M(repairs, "raftfs_repairs_total", COUNTER,                                                    \
       "Damaged replicas that were repaired.")                                                      \
     M(pages_damaged, "raftfs_pages_damaged_total", COUNTER,                                        \
