@@ -446,19 +446,18 @@ static const struct known_cert *tell_revoked(struct ctl *ctl, const char *dir, G
     struct client *CLEANUP(client_destroy) c = ctl_connect(ctl, true);
     if (!c)
         return NULL;
-    const uint64_t timeout_ms = ctl->timeout_s * UINT64_C(1000);
-    if (known_certs_sync(all, c, clock_deadline(timeout_ms), &msg) < 0)
+    if (known_certs_sync(all, c, ctl_deadline(ctl), &msg) < 0)
         return ctl_error("cert %s %s: %s", verb, which, msg.text), NULL;
     if (replaces && client_tls(c))
         (void)forget_new_key(all, tls_ctx_self(client_tls(c))->key);
     if (replaces && forget_new_key(all, abandoned->key) &&
-        known_cert_revoke(c, abandoned, clock_deadline(timeout_ms), &msg) < 0)
+        known_cert_revoke(c, abandoned, ctl_deadline(ctl), &msg) < 0)
         (void)ctl_error("warning: the key of an earlier attempt stays valid: %s", msg.text);
     const struct known_cert *cert = choose(all, dir, which);
     if (!cert && replaces) /* the caller's own key may be the revoked one */
         (void)ctl_error("revoke a thief's with `-c %s`, and then repeat this command", ctl->conf);
     g_autofree char *users = cert && !replaces ? lockout_describe_users(c, cert) : NULL;
-    if (cert && known_cert_revoke(c, &cert->is.who, clock_deadline(timeout_ms), &msg) < 0)
+    if (cert && known_cert_revoke(c, &cert->is.who, ctl_deadline(ctl), &msg) < 0)
         return ctl_error("cert %s %s: %s", verb, which, msg.text), NULL;
     if (users)
         (void)fputs(users, stderr);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* raftfsctl leader move: asks the leader to hand over. */
 #include <stdio.h>
-#include "cluster/base/clock.h"
 #include "cluster/base/text/refusal.h"
 #include "cluster/client/await.h"
 #include "cluster/client/query.h"
@@ -57,7 +56,7 @@ static int leader_ask(struct ctl *ctl, struct client *c, const struct msg_leader
 static int leader_await(struct ctl *ctl, struct client *c, const struct msg_leader_move *m,
                         struct asked *ret)
 {
-    const uint64_t until = clock_mono_ns() + ctl->timeout_s * UINT64_C(1000000000);
+    const uint64_t until = ctl_deadline(ctl);
     int err;
     do
         err = leader_ask(ctl, c, m, ret);

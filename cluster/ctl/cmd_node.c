@@ -33,7 +33,7 @@
 
 void node_renew_deadline(struct node_cmd *c)
 {
-    c->deadline_ns = clock_mono_ns() + c->ctl->timeout_s * UINT64_C(1000000000);
+    c->deadline_ns = ctl_deadline(c->ctl);
 }
 
 static bool open_cmd(struct node_cmd *c)

@@ -32,11 +32,6 @@ static void look_finish_p(struct look *l)
     arena_finish(&l->arena);
 }
 
-static uint64_t deadline_of(const struct ctl *ctl)
-{
-    return clock_mono_ns() + ctl->timeout_s * SECOND_NS;
-}
-
 static int look_once(struct client *c, uint64_t deadline_ns, struct look *l, struct errmsg *msg)
 {
     struct members CLEANUP(members_finish) members = {0};
@@ -57,7 +52,7 @@ static int look_once(struct client *c, uint64_t deadline_ns, struct look *l, str
 /* The leader may change at any time during the days that a scrub takes. */
 static int look_again(const struct ctl *ctl, struct client *c, struct look *l, struct errmsg *msg)
 {
-    const uint64_t deadline_ns = deadline_of(ctl);
+    const uint64_t deadline_ns = ctl_deadline(ctl);
     int err;
     do
         err = look_once(c, deadline_ns, l, msg);
@@ -147,10 +142,10 @@ static int start(const struct ctl *ctl, struct client *c, struct look *l, struct
     uint8_t unique[8];
     put_le64(unique, clock_wall_ns());
     int err = record_put(c, SCRUB_REQUEST_RECORD, bytes_of(unique, sizeof(unique)),
-                         deadline_of(ctl), msg);
+                         ctl_deadline(ctl), msg);
     if (err == -ERR_DENIED)
         return errmsg_set(msg, err, "only an administrator may start a scrub: use admin.conf");
-    const uint64_t deadline_ns = deadline_of(ctl);
+    const uint64_t deadline_ns = ctl_deadline(ctl);
     while (err == 0 && l->summary.state.request <= before) {
         if (!await_again(deadline_ns, POLL_US))
             return errmsg_set(msg, -ERR_TIMEOUT, "the scrub has not started; see raftfsctl health");

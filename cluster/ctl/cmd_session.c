@@ -4,7 +4,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-#include "cluster/base/clock.h"
 #include "cluster/base/level.h"
 #include "cluster/base/text/key_text.h"
 #include "cluster/client/await.h"
@@ -160,29 +159,24 @@ struct eviction {
     struct errmsg msg;
 };
 
-static uint64_t deadline_of(const struct eviction *e)
-{
-    return clock_deadline(e->ctl->timeout_s * UINT64_C(1000));
-}
-
 /* -ERR_NOT_FOUND: the cluster does not know the session any more. */
 static int end_and_record(struct eviction *e, uint64_t id)
 {
     const struct msg_eviction m = {.op = EVICTION_RECORD, .client = id};
-    int err = LEADER_TELL(e->client, deadline_of(e), eviction, &m, &e->msg);
+    int err = LEADER_TELL(e->client, ctl_deadline(e->ctl), eviction, &m, &e->msg);
     e->was_live = err == 0;
     return err == -ERR_NO_SESSION ? 0 : err;
 }
 
 static int evict_session(struct eviction *e, uint64_t id)
 {
-    int err = e->fences ? end_and_record(e, id) : end(e->client, id, deadline_of(e), &e->msg);
+    int err = e->fences ? end_and_record(e, id) : end(e->client, id, ctl_deadline(e->ctl), &e->msg);
     if (err == -ERR_NOT_FOUND)
         return errmsg_set(&e->msg, err,
                           "session %" PRIu64 " has ended meanwhile, and nothing is fenced; see "
                           "raftfsctl session list",
                           id);
-    return err ? err : await_end(e->client, id, deadline_of(e), &e->msg);
+    return err ? err : await_end(e->client, id, ctl_deadline(e->ctl), &e->msg);
 }
 
 /* A mount that timed out repeatedly may have locks and buffers from any of those sessions. */
@@ -195,7 +189,7 @@ static int evict_timed_out(struct eviction *e, const struct session_list *all)
         if (s->id != e->session->id && strcmp(s->name, e->session->name) == 0)
             err = e->fences && found++ < NAMESAKES_MAX
                       ? end_and_record(e, s->id)
-                      : end(e->client, s->id, deadline_of(e), &e->msg);
+                      : end(e->client, s->id, ctl_deadline(e->ctl), &e->msg);
     }
     return err == -ERR_NOT_FOUND ? 0 : err;
 }
@@ -285,7 +279,7 @@ static int run_dismiss(struct ctl *ctl, char **args)
     if (!ask_sessions(ctl, false, &s))
         return CTL_FAILED;
     const struct delegation_list *l = &s.delegations;
-    uint64_t deadline_ns = clock_mono_ns() + ctl->timeout_s * UINT64_C(1000000000), newest = 0;
+    uint64_t deadline_ns = ctl_deadline(ctl), newest = 0;
     struct errmsg msg = {""};
     uint8_t value[8];
     for (size_t i = 0; i < l->n_losses; i++)

@@ -3,7 +3,6 @@
 #include <grp.h>
 #include <pwd.h>
 #include <stdio.h>
-#include "cluster/base/clock.h"
 #include "cluster/base/proto/counters.h"
 #include "cluster/base/text/key_text.h"
 #include "cluster/ctl/commands.h"
@@ -23,11 +22,6 @@ struct report {
     unsigned n_files;
     unsigned n_standard; /* the other nodes that answer */
 };
-
-static uint64_t deadline_of(const struct ctl *ctl)
-{
-    return clock_mono_ns() + ctl->timeout_s * UINT64_C(1000000000);
-}
 
 static bool is_list(enum setting key)
 {
@@ -242,8 +236,8 @@ static int run_set(struct ctl *ctl, char **args)
     struct arena a CLEANUP(arena_finish) = {0};
     struct setting_list list = {0};
     list.values[key] = bytes_str(value->str);
-    int err = has_value ? setting_put(ctl->client, key, list.values[key], deadline_of(ctl), &msg)
-                        : setting_list_ask(ctl->client, deadline_of(ctl), &a, &list, &msg);
+    int err = has_value ? setting_put(ctl->client, key, list.values[key], ctl_deadline(ctl), &msg)
+                        : setting_list_ask(ctl->client, ctl_deadline(ctl), &a, &list, &msg);
     if (err == -ERR_DENIED)
         return ctl_error("set: only an administrator may do that: use admin.conf");
     if (err < 0)

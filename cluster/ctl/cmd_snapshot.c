@@ -3,7 +3,6 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
-#include "cluster/base/clock.h"
 #include "cluster/base/level.h"
 #include "cluster/base/text/key_text.h"
 #include "cluster/client/snapshots.h"
@@ -201,7 +200,7 @@ static int store_schedule(const struct job *j, const struct snapshot_schedule *s
                          snapshot_schedule_sum(s), SNAPSHOT_SCHEDULED_MAX);
     snapshot_schedule_encode(&e, s);
     int err = record_put(j->ctl->client, SNAPSHOT_SCHEDULE_RECORD, enc_view(&e),
-                         clock_mono_ns() + j->ctl->timeout_s * UINT64_C(1000000000), &msg);
+                         ctl_deadline(j->ctl), &msg);
     if (err == -ERR_DENIED)
         return ctl_error("snapshot schedule: only an administrator may change it: use admin.conf");
     return err < 0 ? ctl_error("snapshot schedule: %s", msg.text) : CTL_OK;

@@ -85,7 +85,7 @@ int cmd_upgrade_hold(const struct ctl *ctl, struct client *c, struct errmsg *msg
 {
     struct upgrade u = {.client = c, .survey_ms = ctl_survey_ms(ctl)};
     look(&u);
-    u.deadline_ns = clock_deadline(ctl->timeout_s * UINT64_C(1000));
+    u.deadline_ns = ctl_deadline(ctl);
     const int err = hold(&u, msg);
     survey_finish(&u.survey);
     return err;

@@ -48,6 +48,11 @@ int ctl_usage(const char *fmt, ...)
 
 /* --- the cluster ------------------------------------------------------------------------------ */
 
+uint64_t ctl_deadline(const struct ctl *ctl)
+{
+    return clock_deadline(ctl->timeout_s * UINT64_C(1000));
+}
+
 bool ctl_has_conf(const struct ctl *ctl)
 {
     if (!ctl->conf)
@@ -117,7 +122,7 @@ bool ctl_open(struct ctl *ctl)
 bool ctl_has_level(const struct ctl *ctl, struct client *c, unsigned level, const char *what)
 {
     constexpr unsigned poll_us = 100000;
-    const uint64_t deadline_ns = clock_deadline(ctl->timeout_s * UINT64_C(1000));
+    const uint64_t deadline_ns = ctl_deadline(ctl);
     while (client_level(c) < level && client_probe(c, ctl->timeout_s * 1000, NULL) == 0 &&
            await_again(deadline_ns, poll_us))
         continue;

@@ -23,6 +23,9 @@ struct ctl {
 int ctl_error(const char *fmt, ...) PRINTF_LIKE(1, 2); /* CTL_FAILED */
 int ctl_usage(const char *fmt, ...) PRINTF_LIKE(1, 2); /* CTL_USAGE */
 
+/* What clock_mono_ns will be after the timeout. */
+uint64_t ctl_deadline(const struct ctl *ctl);
+
 /* False: there is no configuration, and that was printed. */
 bool ctl_has_conf(const struct ctl *ctl);
 /* The real path of its directory; free it. NULL: the error was printed. */

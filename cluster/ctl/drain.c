@@ -35,7 +35,7 @@ struct drain {
 
 static void set_deadline(struct drain *d)
 {
-    d->deadline_ns = clock_mono_ns() + d->ctl->timeout_s * UINT64_C(1000000000);
+    d->deadline_ns = ctl_deadline(d->ctl);
 }
 
 /* --- what a survey says ----------------------------------------------------------------------- */

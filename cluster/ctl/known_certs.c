@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cluster/ctl/known_certs.h"
 
-#include "cluster/base/clock.h"
 #include "cluster/client/await.h"
 #include "cluster/ctl/await_applied.h"
 #include "cluster/setup/cluster_cert.h"
@@ -141,8 +140,7 @@ int known_certs_try_sync(GArray *all, const struct ctl *ctl, struct errmsg *msg)
         return errmsg_set(msg, -ERR_UNREACHABLE, "no node answers (n%u: %s)", nodes[0].node,
                           nodes[0].msg.text);
     err = client_probe(c, timeout_ms, msg); /* The configuration may not name the leader. */
-    return err < 0 ? err
-                   : known_certs_sync(all, c, clock_deadline(ctl->timeout_s * UINT64_C(1000)), msg);
+    return err < 0 ? err : known_certs_sync(all, c, ctl_deadline(ctl), msg);
 }
 
 int known_cert_revoke(struct client *c, const struct tls_peer *who, uint64_t deadline_ns,

@@ -29,7 +29,7 @@ struct lockout {
 
 static uint64_t next_deadline(const struct lockout *l)
 {
-    return l->cmd->deadline_ns = clock_deadline(l->cmd->ctl->timeout_s * UINT64_C(1000));
+    return l->cmd->deadline_ns = ctl_deadline(l->cmd->ctl);
 }
 
 static bool leaves(const struct lockout *l, uint32_t node)

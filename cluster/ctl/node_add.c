@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* raftfsctl node add: writes the files of new nodes, makes them learners, and waits until they can vote. */
-#include "cluster/base/proto/counters.h"
-#include "cluster/client/await.h"
 #include "cluster/ctl/node_cmd.h"
 
 #include <stdio.h>
+#include "cluster/base/proto/counters.h"
+#include "cluster/client/await.h"
 #include "cluster/ctl/newcomer.h"
 #include "cluster/setup/cluster_add.h"
 #include "cluster/setup/machine_key.h"

@@ -16,6 +16,7 @@
         struct enc request_ CLEANUP(enc_finish) = {0};                                             \
         struct bytes body_ = BYTES_NONE;                                                           \
         struct msg_##ANSWER answer_;                                                               \
+        static_assert(offsetof(struct msg_##ANSWER, status) == 0 && sizeof(answer_.status) == 2);  \
         enc_##REQUEST(&request_, request);                                                         \
         int err_ = leader_query(c, deadline_ns, MSG_##REQUEST, enc_view(&request_), MSG_##ANSWER,  \
                                 arena, &body_, msg);                                               \

@@ -33,11 +33,6 @@ struct change {
     unsigned n_dead; /* so many of them; 0: there is no such group */
 };
 
-static uint64_t deadline(const struct change *x)
-{
-    return clock_mono_ns() + x->ctl->timeout_s * UINT64_C(1000000000);
-}
-
 bool change_parse_gid(const char *what, const char *text, uint32_t *ret)
 {
     guint64 gid;
@@ -139,15 +134,15 @@ static bool planner_moves_shards(const struct change *x)
 static int change_look(struct change *x, struct msg_config_change *m)
 {
     struct errmsg msg = {""};
-    int err = owners_get(x->client, CONFIG_LATEST, deadline(x), &x->now, &msg);
+    int err = owners_get(x->client, CONFIG_LATEST, ctl_deadline(x->ctl), &x->now, &msg);
     m->num = x->now.reply.num;
     if (err == 0)
-        err = manual_mode_ask_sizes(x->client, deadline(x), &x->balance, &msg);
+        err = manual_mode_ask_sizes(x->client, ctl_deadline(x->ctl), &x->balance, &msg);
     if (err == 0 && m->op == CONFIG_LEAVE && coming(&x->now.reply, m) > 0 &&
         !planner_moves_shards(x))
         m->op = CONFIG_RECALL;
     if (err == 0)
-        err = owners_preview(x->client, m, deadline(x), &x->next, &msg);
+        err = owners_preview(x->client, m, ctl_deadline(x->ctl), &x->next, &msg);
     if (err < 0)
         return failed(x, err, &msg);
     if (m->op == CONFIG_RECALL)
@@ -164,7 +159,7 @@ static int change_look(struct change *x, struct msg_config_change *m)
 static bool is_made(struct change *x)
 {
     struct errmsg msg;
-    return owners_get(x->client, CONFIG_LATEST, deadline(x), &x->latest, &msg) == 0 &&
+    return owners_get(x->client, CONFIG_LATEST, ctl_deadline(x->ctl), &x->latest, &msg) == 0 &&
            x->latest.reply.num == x->next.reply.num &&
            config_moving(&x->latest.reply, &x->next.reply) == 0;
 }
@@ -172,7 +167,7 @@ static bool is_made(struct change *x)
 static int change_ask(struct change *x, const struct msg_config_change *m)
 {
     struct errmsg msg = {""};
-    int err = LEADER_TELL(x->client, deadline(x), config_change, m, &msg);
+    int err = LEADER_TELL(x->client, ctl_deadline(x->ctl), config_change, m, &msg);
     if (err == 0 || ((err == -ERR_CONFIG_NUM || err == -ERR_MOVING) && is_made(x)))
         return CTL_OK;
     return failed(x, err, &msg);
@@ -218,16 +213,16 @@ static int stuck(const struct change *x, const char *why)
 static int change_wait(struct change *x)
 {
     struct progress *p = &x->progress;
-    uint64_t deadline_ns = deadline(x), pulse = p->pulse;
+    uint64_t deadline_ns = ctl_deadline(x->ctl), pulse = p->pulse;
     meter_begin(&x->meter, x->o->json);
     while (p->arrived < p->moving) {
         struct errmsg msg = {""};
-        int err = owners_get(x->client, CONFIG_LATEST, deadline(x), &x->latest, &msg);
+        int err = owners_get(x->client, CONFIG_LATEST, ctl_deadline(x->ctl), &x->latest, &msg);
         if (err < 0)
             return stuck(x, msg.text[0] ? msg.text : err_text(err));
         look_at_groups(x, see_shards);
         if (p->pulse != pulse)
-            deadline_ns = deadline(x);
+            deadline_ns = ctl_deadline(x->ctl);
         pulse = p->pulse;
         meter_show(&x->meter, p);
         if (p->arrived == p->moving)
@@ -264,10 +259,10 @@ static void tell_who_stays(struct change *x, const struct status_groups *g)
 /* Waits for the configuration in which the old owners keep what they had not handed over. */
 static int change_wait_kept(struct change *x, const struct msg_config_change *m)
 {
-    uint64_t deadline_ns = deadline(x);
+    uint64_t deadline_ns = ctl_deadline(x->ctl);
     struct errmsg msg = {""};
     for (;;) {
-        int err = owners_get(x->client, CONFIG_LATEST, deadline(x), &x->latest, &msg);
+        int err = owners_get(x->client, CONFIG_LATEST, ctl_deadline(x->ctl), &x->latest, &msg);
         if (err < 0)
             return failed(x, err, &msg);
         if (x->latest.reply.num > m->num)

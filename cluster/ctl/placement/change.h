@@ -15,13 +15,10 @@ struct change_options {
     gboolean dry_run, no_wait, json;
 };
 
-/* For a GOptionEntry array. */
+/* For CTL_OPTIONS. */
 #define CHANGE_OPTIONS(o)                                                                          \
-    {"dry-run", 0, 0, G_OPTION_ARG_NONE, &(o).dry_run, "Only show what would move", NULL},         \
-        {"no-wait", 0, 0, G_OPTION_ARG_NONE, &(o).no_wait, "Do not wait for the moves", NULL},     \
-    {                                                                                              \
-        "json", 'j', 0, G_OPTION_ARG_NONE, &(o).json, "Print one JSON object", NULL                \
-    }
+    CTL_FLAG("dry-run", 0, &(o).dry_run, "Only show what would move"),                             \
+        CTL_FLAG("no-wait", 0, &(o).no_wait, "Do not wait for the moves"), CTL_JSON(&(o).json)
 
 /* False: told. */
 bool change_parse_gid(const char *what, const char *text, uint32_t *ret);

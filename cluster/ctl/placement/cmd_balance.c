@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* raftfsctl balance: shows how full the disks are, and switches between automatic and manual placement. */
 #include <stdio.h>
-#include "cluster/base/clock.h"
 #include "cluster/ctl/commands.h"
 #include "cluster/ctl/placement/cmd_group.h"
 #include "cluster/ctl/placement/manual_mode.h"
@@ -33,7 +32,7 @@ static int show(struct client *c, const struct balance_status *asked, bool as_js
 
 static int balance(struct ctl *ctl, struct client *c, const char *mode, bool as_json)
 {
-    uint64_t deadline_ns = clock_deadline(ctl->timeout_s * 1000);
+    uint64_t deadline_ns = ctl_deadline(ctl);
     const bool to_auto = g_strcmp0(mode, BALANCE_AUTO) == 0;
     g_autofree struct balance_status *s = NULL;
     struct errmsg msg = {""};
@@ -47,7 +46,7 @@ static int balance(struct ctl *ctl, struct client *c, const char *mode, bool as_
                          PLACEMENT_REPLICAS);
     if (lacks_groups && to_auto && group_add_first(ctl, c) != CTL_OK)
         return CTL_FAILED;
-    deadline_ns = clock_deadline(ctl->timeout_s * 1000);
+    deadline_ns = ctl_deadline(ctl);
     if (mode)
         err = record_put(c, BALANCE_LEAVING_RECORD, BYTES_NONE, deadline_ns, &msg);
     if (err == 0 && to_auto)

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* raftfsctl config, shard and rebalance: which group owns which shard, and changes of that. */
 #include <stdio.h>
-#include "cluster/base/clock.h"
 #include "cluster/ctl/commands.h"
 #include "cluster/ctl/placement/config_text.h"
 #include "cluster/survey/owners.h"
@@ -19,7 +18,7 @@ static int run_config(struct ctl *ctl, char **args)
         return ctl_usage("config: \"%s\" is not a configuration number", args[0]);
     if (!ctl_open(ctl))
         return CTL_FAILED;
-    int err = owners_get(ctl->client, num, clock_deadline(ctl->timeout_s * 1000), &o, &msg);
+    int err = owners_get(ctl->client, num, ctl_deadline(ctl), &o, &msg);
     if (err < 0)
         return ctl_error("config: %s", msg.text[0] ? msg.text : err_text(err));
     g_autoptr(GString) text = g_string_new(NULL);

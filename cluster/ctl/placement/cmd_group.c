@@ -10,7 +10,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-#include "cluster/base/clock.h"
 #include "cluster/base/identity.h"
 #include "cluster/base/proto/counters.h"
 #include "cluster/base/text/key_text.h"
@@ -226,7 +225,7 @@ static int join_first(const struct group_cmd *c)
 
 int group_add_first(struct ctl *ctl, struct client *client)
 {
-    struct group_cmd c = {ctl, client, clock_deadline(ctl->timeout_s * 1000)};
+    struct group_cmd c = {ctl, client, ctl_deadline(ctl)};
     const int status = make_first(&c) == CTL_OK ? join_first(&c) : CTL_FAILED;
     answers_finish(&c.answers);
     homes_finish(&c.now);
@@ -283,7 +282,7 @@ static int run_create(struct ctl *ctl, char **args)
         return ctl_usage("group create: --gid %d: gids are 1 to %d", given.gid, GID_MAX);
     if (given.members && !parse_members(&c, given.members))
         return CTL_USAGE;
-    c.deadline_ns = clock_mono_ns() + ctl->timeout_s * UINT64_C(1000000000);
+    c.deadline_ns = ctl_deadline(ctl);
     if (!ctl_open(ctl))
         return CTL_FAILED;
     c.client = ctl->client;

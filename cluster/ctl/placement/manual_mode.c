@@ -25,7 +25,7 @@ int manual_mode_enter(struct ctl *ctl, struct client *c, const char *what, bool 
                         "`raftfsctl balance auto` switches back",
                         what);
     while (err == 0) {
-        err = balance_status_ask(c, false, clock_deadline(ctl->timeout_s * 1000), &s, &msg);
+        err = balance_status_ask(c, false, ctl_deadline(ctl), &s, &msg);
         if (err == 0 && !s->owns_config)
             return CTL_OK;
         if (err == 0 && !await_again(deadline_ns, POLL_US))

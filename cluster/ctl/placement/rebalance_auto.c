@@ -29,11 +29,6 @@ struct run {
     struct errmsg msg;
 };
 
-static uint64_t deadline(const struct run *r)
-{
-    return clock_deadline(r->ctl->timeout_s * 1000);
-}
-
 /* --- the difference between two placements ---------------------------------------------------- */
 
 struct difference {
@@ -176,8 +171,10 @@ static void tell_outcome(const struct run *r, enum rehome_state state, struct js
 
 static int ask(struct run *r, bool hurry)
 {
-    int err = balance_status_ask(r->client, hurry, deadline(r), &r->status, &r->msg);
-    return err < 0 ? err : owners_get(r->client, CONFIG_LATEST, deadline(r), &r->owners, &r->msg);
+    int err = balance_status_ask(r->client, hurry, ctl_deadline(r->ctl), &r->status, &r->msg);
+    if (err < 0)
+        return err;
+    return owners_get(r->client, CONFIG_LATEST, ctl_deadline(r->ctl), &r->owners, &r->msg);
 }
 
 /* Returns a number that changes whenever a move gets on. */
@@ -264,7 +261,7 @@ static int run_planner(struct run *r, struct json *j)
     /* This is refused as in manual mode: while shards move that are not the planner's. */
     if (err == 0)
         err = owners_preview(r->client, &(struct msg_config_change){.op = CONFIG_REBALANCE},
-                             deadline(r), &unused, &r->msg);
+                             ctl_deadline(r->ctl), &unused, &r->msg);
     if (err == 0)
         err = await_planner(r, has_plan, false);
     if (err < 0)

@@ -5,7 +5,6 @@
 #include "cluster/base/clock.h"
 #include "cluster/client/await.h"
 #include "cluster/survey/leader_query.h"
-#include "cluster/survey/members.h"
 #include "cluster/survey/records.h"
 
 /* ROLL_RECORD is "OWNER NODE BUILDS PREVIOUS_INDEX". The last word makes each write a change, or its condition would be

@@ -88,10 +88,9 @@ static void await_silent_nodes(GArray *findings)
 
 int readiness_await(const struct ctl *ctl, struct client *c, uint32_t claimed, struct errmsg *msg)
 {
-    const uint64_t patience_ms = ctl->timeout_s * UINT64_C(1000);
     g_autoptr(GArray) trends = unready_trends_new();
     struct wait_report report = {.next_ns = clock_deadline(QUIET_MS)};
-    uint64_t deadline_ns = clock_deadline(patience_ms);
+    uint64_t deadline_ns = ctl_deadline(ctl);
     do {
         g_autoptr(GArray) findings = findings_new();
         struct survey s;
@@ -101,7 +100,7 @@ int readiness_await(const struct ctl *ctl, struct client *c, uint32_t claimed, s
         const int err = check_drained(&s, claimed, msg);
         const bool is_ready = s.members.reply.n_members > 0 && !findings_awaited(findings);
         if (ctl_survey_gains(&s, trends))
-            deadline_ns = clock_deadline(patience_ms);
+            deadline_ns = ctl_deadline(ctl);
         survey_finish(&s);
         if (err < 0 || is_ready)
             return err;

@@ -2,7 +2,6 @@
 #include "cluster/ctl/roll/roll.h"
 
 #include <stdio.h>
-#include "cluster/base/clock.h"
 #include "cluster/base/level.h"
 #include "cluster/base/net/tls.h"
 #include "cluster/client/await.h"
@@ -38,11 +37,6 @@ struct roll {
 static const struct archive *any_archive(const struct roll *r)
 {
     return r->targets.archives->pdata[0];
-}
-
-static uint64_t deadline_of(const struct roll *r)
-{
-    return clock_deadline(r->ctl->timeout_s * UINT64_C(1000));
 }
 
 static struct status_level ask_level(const struct roll *r)
@@ -88,7 +82,7 @@ static int check_machines(struct roll *r, uint32_t claimed)
     survey_take(r->client, ctl_survey_ms(r->ctl), &s);
     int err = 0;
     if (s.members.reply.n_members == 0) /* the survey has met an election */
-        err = members_ask(r->client, deadline_of(r), &s.members, &r->msg);
+        err = members_ask(r->client, ctl_deadline(r->ctl), &s.members, &r->msg);
     if (err == 0)
         err = targets_probe(&r->targets, &s, r->options->user, claimed, &r->msg);
     survey_finish(&s);
@@ -175,7 +169,7 @@ static int probe_node(struct roll *r, const struct target *t, uint32_t node,
 
 static int resume_claimed(struct roll *r)
 {
-    const uint64_t deadline_ns = deadline_of(r);
+    const uint64_t deadline_ns = ctl_deadline(r->ctl);
     int err;
     do {
         err = claim_confirm(r->client, &r->claim, &r->msg);
