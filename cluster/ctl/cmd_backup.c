@@ -2,6 +2,7 @@
 /* raftfsctl backup: its options and verbs, and `backup status`. */
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 #include "cluster/base/text/duration.h"
 #include "cluster/base/text/json.h"
 #include "cluster/base/text/nearest.h"
@@ -57,6 +58,10 @@ static const char *mistyped_verb(const char *word)
 {
     if (strchr(word, '/') || g_file_test(word, G_FILE_TEST_IS_DIR))
         return NULL;
+    if (g_str_equal(word, "help"))
+        return "--help";
+    if (g_str_equal(word, "ls"))
+        return "list";
     for (const struct ctl_verb *v = cmd_backup.verbs; v->run; v++)
         if (v->name && is_one_typo_from(word, v->name))
             return v->name;
@@ -96,7 +101,10 @@ static int run_take(struct ctl *ctl, char **args)
         !parse_time("--verify-every", typed.verify_every, &given.verify_every_s))
         return CTL_USAGE;
     const char *meant = mistyped_verb(args[0]);
-    if (meant) /* A guess refuses nothing, because a script may well mean `backup last`. */
+    if (meant && isatty(STDERR_FILENO))
+        return ctl_usage("backup: did you mean `backup %s`? For a new directory, write ./%s", meant,
+                         args[0]);
+    if (meant) /* Nobody would see a refusal, and a nightly script may well mean `backup last`. */
         (void)ctl_error("backup: writing to the new directory ./%s; did you mean `backup %s`?",
                         args[0], meant);
     return backup_take(ctl, &given, args[0]);

@@ -42,6 +42,16 @@ refuses 'backup list: an argument is missing' backup list
 mkdir list
 accepts backup --full list
 
+say "on a terminal, a mistyped verb of backup is not taken for a new directory"
+typed() { script -qec "raftfsctl -c absent.conf backup $1" /dev/null </dev/null; }
+for word in stats ls help; do
+    typed $word >said
+    same "$?" 2 "the exit status of backup $word"
+    grep -qF "write ./$word" said || fail "backup $word: $(cat said)"
+done
+typed ./stats | grep -q absent.conf || fail "a path is refused"
+accepts backup stats
+
 say "a wrong verb gets the list of the right ones, and a wrong count gets the usage"
 refuses 'a verb is missing: expected list, evict or dismiss' session
 refuses 'unknown verb "kill": expected list, evict or dismiss' session kill 1
