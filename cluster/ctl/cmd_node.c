@@ -664,23 +664,25 @@ const struct ctl_command cmd_node = {
         CTL_TEXT("zone", 0, &given.zone, "NAME", "The new node's zone"),
         DEPLOY_OPTION_ENTRIES(&given.ssh, "Set up and start the node by ssh; the value is optional",
                               "[USER@][HOST]"),
-        CTL_FLAG("force", 0, &given.force,
-                 "Let copies share a host or zone; to drain, do not wait for others to catch up")),
+        CTL_FLAG("force", 0, &given.force, "Skip the check that the verb names")),
     CTL_VERBS(
         {"list", NULL, 0, 0, run_list, CTL_LEADER, .help = "show each node's address, role and zone"},
         {"add", "nID=HOST:PORT[,DIR...]", 1, 1, run_add,
          .options = "--learner --zone --ssh --mount --install --force",
          "add a node, or a machine with a node for each disk;\n"
-         "it votes once it has caught up"},
+         "it votes once it has caught up;\n"
+         "--force lets copies share a host or zone"},
         {"promote", "nID", 1, 1, run_promote, .help = "make a learner that has caught up a voter"},
         {"remove", "nID...", 1, NODES_MAX, run_remove, .options = "--force",
-         "remove nodes permanently; an id is never reused"},
+         "remove nodes permanently; an id is never reused;\n"
+         "--force lets copies share a host or zone"},
         {"replace", "nOLD nNEW=HOST:PORT", 2, 2, run_replace,
          .options = "--zone --ssh --mount --install",
          "add the new node and remove the old one;\n"
          "for a new disk, give the old node's address"},
         {"drain", "nID", 1, 1, run_drain, .options = "--force",
-         "prepare for maintenance; returns when it can stop"},
+         "prepare for maintenance; returns when it can stop;\n"
+         "--force does not wait for others to catch up"},
         {"resume", "nID", 1, 1, run_resume, .help = "end the maintenance"},
         {"address", "nID HOST:PORT", 2, 2, run_address,
          .help = "change its address: stop it, run this, start it"}),

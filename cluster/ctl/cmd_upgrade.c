@@ -297,7 +297,8 @@ const struct ctl_command cmd_upgrade = {
               {"roll", "--ssh[=USER@]", 0, 0, run_roll,
                .options = "--ssh --install --break-guest-locks",
                "install an archive on all nodes' machines, and restart one\n"
-               "node at a time; run it again after an interruption"},
+               "node at a time; run it again after an interruption;\n"
+               "the default --timeout is 300"},
               {"hold", NULL, 0, 0, run_hold, CTL_ANY_NODE, "--json",
                "keep the level; best before the first node is upgraded"},
               {"finish", NULL, 0, 0, run_finish, CTL_ANY_NODE, "--json",

@@ -160,7 +160,7 @@ bool command_parse_options(struct ctl *ctl, GOptionContext *context, const GOpti
                      : "admin.conf of the cluster (default: $RAFTFS_CONF, or that in " CLUSTER_DIR
                        ")"),
         CTL_NUMBER("timeout", 0, &timeout_s, "SECONDS",
-                   "Give up after this time (10 for most commands)"));
+                   "Give up after this time (10, unless the command's help has another)"));
     g_option_context_add_main_entries(context, options, NULL);
     g_option_context_add_main_entries(context, common, NULL);
     if (!parse(context, words, &error))
