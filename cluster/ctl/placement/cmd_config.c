@@ -82,7 +82,8 @@ static int run_rebalance(struct ctl *ctl, char **args)
 
 const struct ctl_command cmd_rebalance = {
     "rebalance", "spread shards over the groups, and replicas over the nodes",
-    "Makes as few moves as possible. --dry-run only shows them.",
+    "Makes as few moves as possible. --dry-run only shows them.\n"
+    "For the replicas that it moves, the default --timeout is 60.",
     CTL_OPTIONS(CHANGE_OPTIONS(given)),
     CTL_VERBS({.run = run_rebalance}),
 };
