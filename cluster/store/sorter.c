@@ -9,6 +9,8 @@
 #define WRITE_BYTES    KIB(256)
 #define READ_BYTES_MIN KIB(16) /* of a run's buffer */
 #define READ_BYTES_MAX MIB(1)
+#define SHORT_RUNS     1024
+#define LONG_RUN_TIMES 3 /* the memory; more would keep one call sorting for too long */
 static_assert(LENGTH_BYTES + SORTER_RECORD_MAX <= READ_BYTES_MIN, "a buffer holds any record");
 
 /* A record in memory. */
@@ -228,7 +230,7 @@ static int merge_next(struct sorter *s, struct bytes *ret)
 
 struct sorter *sorter_create_in(struct store_files *fs, const char *dir, size_t memory)
 {
-    ASSERT(memory <= UINT32_MAX);
+    ASSERT(memory <= UINT32_MAX / LONG_RUN_TIMES);
     struct sorter *s = g_new(struct sorter, 1);
     *s = (struct sorter){.fs = fs,
                          .dir = g_strdup(dir),
@@ -279,7 +281,8 @@ int sorter_add(struct sorter *s, struct bytes record, struct errmsg *msg)
     ASSERT(!s->is_reading && record.n > 0 && record.n <= SORTER_RECORD_MAX);
     keep_record(s, record);
     const size_t used = s->records.n + s->entries->len * sizeof(struct entry);
-    const int err = used < s->memory ? 0 : spill(s);
+    const size_t most = s->runs->len < SHORT_RUNS ? s->memory : LONG_RUN_TIMES * s->memory;
+    const int err = used < most ? 0 : spill(s);
     return err < 0 ? failed(s, err, msg) : 0;
 }
 

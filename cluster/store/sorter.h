@@ -4,7 +4,8 @@
  *
  * What exceeds the memory goes to a temporary file of files.h as sorted runs, with two more bytes for each record. All
  * runs are merged in one pass, so no call works through the whole file, and a caller can stop between any two. Each run
- * needs a buffer of at least 16 KiB for that. With SORTER_MEMORY, these exceed the memory beyond 1,024 runs.
+ * needs a buffer of at least 16 KiB for that, and the merge begins by filling them all. With SORTER_MEMORY, they exceed
+ * the memory beyond 1,024 runs. So each further run takes three times the memory, and there are fewer.
  *
  * The file has no checksums, so a bad disk can change records. Errors are those of the file, and have a text. After
  * one, the sorter can only be destroyed. It waits for the disk; one thread at a time.

@@ -38,7 +38,7 @@ struct arrival {
  * *ret_bytes: of the pages that were found. pages_verify must follow.
  *
  * It takes about 200 MiB of memory at most. If there are other files, the pages are sorted, which may take
- * 78 bytes each on the disk for a while, and 20 MiB more memory for each TB of them. */
+ * 78 bytes each on the disk for a while, and 150 MiB of memory for 10 TB of them. */
 NODISCARD int pages_adopt(struct arrival *a, uint64_t *ret_bytes);
 
 /* A file with gaps has no identity for later transfers, so they must save at least one part in so many. */

@@ -102,6 +102,23 @@ SORTER_TEST(any_number_of_runs_is_merged_without_a_second_file)
     assert_int_equal(n_files, 1);
 }
 
+static unsigned n_reads;
+
+static int count_read(struct store_file *f, void *p, size_t n, uint64_t offset, enum file_read how)
+{
+    n_reads++;
+    return real.read_at(f, p, n, offset, how);
+}
+
+SORTER_TEST(the_runs_of_a_huge_input_are_longer_so_that_its_merge_begins_with_fewer_reads)
+{
+    const unsigned per_short_run = 3, short_runs = 1024, long_runs = 100;
+    fs->read_at = count_read;
+    assert_sorts(sorter_create_in(fs, "/d", FEW_RECORDS),
+                 per_short_run * (short_runs + 3 * long_runs), 4);
+    assert_int_equal(n_reads, short_runs + long_runs);
+}
+
 SORTER_TEST(the_file_has_no_name_that_a_crash_could_leave)
 {
     const char *dir = t_tmpdir();
