@@ -682,7 +682,7 @@ const struct ctl_command cmd_node = {
          "for a new disk, give the old node's address"},
         {"drain", "nID", 1, 1, run_drain, .options = "--force",
          "prepare for maintenance; returns when it can stop;\n"
-         "--force does not wait for others to catch up"},
+         "--force does not check that the others can do without it"},
         {"resume", "nID", 1, 1, run_resume, .help = "end the maintenance"},
         {"address", "nID HOST:PORT", 2, 2, run_address,
          .help = "change its address: stop it, run this, start it"}),
