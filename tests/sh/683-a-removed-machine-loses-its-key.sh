@@ -56,4 +56,4 @@ add 5
 remove n4
 said "n5 has not reported"
 has_access server || fail "the machine is locked out"
-kill -KILL "$(mount_pid own)" "$(server_pid own)" # It can no longer close its session.
+kill -KILL "$(mount_pid own)" # It can no longer close its session. Its serving process dies with it.
