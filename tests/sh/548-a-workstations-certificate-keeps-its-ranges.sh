@@ -46,7 +46,7 @@ guest_mount desk 2>desk.err &
 desk=$!
 wait_for 30 grep -q "no files yet" desk.err || fail "it has not waited: $(cat desk.err)"
 cluster_mount kv && wait $desk || fail "mount: $(cat desk.err)"
-grep -q 'directory="/" uids=1000-1999 gids=100,1000-1999' n1.log || fail "the node's log"
+wait_for 30 grep -q 'directory="/" uids=1000-1999 gids=100,1000-1999' n1.log || fail "the node's log"
 unmount desk
 unmount kv
 
