@@ -96,7 +96,7 @@ say "a mount dies, and its session times out"
 mount_here dead $writeback
 mkdir dead/dead && echo synced >dead/dead/file && sync dead/dead/file dead/dead || fail "write"
 before=$(sessions)
-kill -KILL "$(mount_pid "$T/dead")" "$(server_pid "$T/dead")"
+kill -KILL "$(mount_pid "$T/dead")" # Its serving process dies with it.
 wait_for 120 is_gone "$before" || fail "the session stays"
 
 # The last tasks of these jobs wait while this script's directory exists.
