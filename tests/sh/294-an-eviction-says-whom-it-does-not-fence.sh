@@ -31,4 +31,5 @@ say "a new mount in its place is not fenced"
 unmount "$T/plain" || fail "unmount"
 mount_kind plain
 mkdir plain/anew || fail "the new mount is fenced"
-! ctl health | grep "was evicted" || fail "health reports it"
+is_forgotten() { ! ctl health | grep "was evicted"; } # once the old mount has closed its session
+wait_for 30 is_forgotten || fail "health reports it"
