@@ -46,7 +46,8 @@ wait_for 60 grep -q open said || fail "the users cannot open their files"
 
 say "a drain"
 first=$(serving)
-ctl node drain "n$first" >drain.txt && [ "$(serving)" != "$first" ] || fail "drain"
+has_moved() { [ "$(serving)" != "$first" ]; }
+ctl node drain "n$first" >drain.txt && ! grep guest drain.txt && wait_for 20 has_moved || fail "drain"
 : >gate
 wait_for 60 grep -q written said || fail "a writer has failed"
 same "$(cat kv/home/ann/f) $(cat kv/home/team/f)" "two three two three" "the files"
