@@ -9,7 +9,8 @@ on_machines 3
 raftfsctl init /srv/raftfs --nodes 1 >init.log || fail "init"
 add='raftfsctl cert add web1 --ssh=host2'
 logins() { on "$1" 'grep -c ^Accepted /var/log/sshd; : >/var/log/sshd'; } # since the last call
-leftovers() { find /run /tmp -maxdepth 1 -name 'raftfs-ssh.*' && pgrep -a -x ssh; }
+directories() { find /run /tmp -maxdepth 1 -name 'raftfs-ssh.*'; }
+leftovers() { directories && pgrep -a -x ssh; }
 is_tidy() { [ -z "$(leftovers)" ]; }
 await_tidy() { wait_for 30 is_tidy || fail "$1 leaves: $(leftovers)"; }
 
@@ -35,7 +36,8 @@ mkdir "$(printf '%%d %0200d' 0)"
 TMPDIR=$(echo "$T"/%d*) $add 2>&1 | cat >add.log
 grep -q 'host2: joined' add.log || fail "cert add"
 same "$(logins 2)" 1 "logins"
-same "$(leftovers)" "" "what is left"
+same "$(directories)" "" "what is left"
+await_tidy "the command" # a master answers before it ends
 
 say "the socket is private, and a signal or a kill leaves nothing"
 for signal in TERM KILL; do
