@@ -26,5 +26,5 @@ for i in 1 2; do put_back "image$i" "store/n$i"; done
 
 embedded_mount mnt || fail "mount"
 same "$(cat mnt/before-1 mnt/before-2 mnt/last | xargs)" "before-1 before-2 last" "the files"
-grep -q went-back: store/n1.log || fail "n1 has not noticed"
+wait_for 30 grep -q went-back: store/n1.log || fail "n1 has not noticed"
 write more
