@@ -126,9 +126,11 @@ test('fs-guest_silence', executable('test_fs_guest_silence', 'guest/guest_silenc
 test('fs-guest_quiet', executable('test_fs_guest_quiet', 'guest/guest_quiet.c', link_with: failover_fixture,
   link_args: ['-Wl,--wrap=clock_mono_ns', '-Wl,--wrap=cond_wait_until'], dependencies: guest_fixture_dep),
   suite: 'unit', timeout: 120)
-test('fs-guest_walk', executable('test_fs_guest_walk', 'guest/guest_walk.c', 'guest/walk_t.c', 'guest/lease_clock.c',
-  link_with: failover_fixture, link_args: '-Wl,--wrap=clock_boot_ns,--wrap=clock_wall_ns,--wrap=nanosleep',
-  dependencies: guest_fixture_dep), suite: 'unit', timeout: 120)
+foreach name : ['guest_walk', 'guest_walk_costs']
+  test('fs-' + name, executable('test_fs_' + name, 'guest/' + name + '.c', 'guest/walk_t.c', 'guest/lease_clock.c',
+    link_with: failover_fixture, link_args: '-Wl,--wrap=clock_boot_ns,--wrap=clock_wall_ns,--wrap=nanosleep',
+    dependencies: guest_fixture_dep), suite: 'unit', timeout: 120)
+endforeach
 foreach name : ['guest_contents', 'guest_leases', 'guest_workstation']
   test('fs-' + name, executable('test_fs_' + name, 'guest/' + name + '.c', 'guest/lease_clock.c',
     link_with: failover_fixture, link_args: ['-Wl,--wrap=clock_boot_ns', '-Wl,--wrap=nanosleep'],
