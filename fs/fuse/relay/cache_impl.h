@@ -21,6 +21,7 @@ struct walk {
     int64_t name_credit, contents_credit, listing_credit;
     size_t contents_max;                  /* what the link carries in time */
     unsigned file_habit, directory_habit; /* of opening them */
+    unsigned passes, next_passes;         /* lookups that start no walk, after a late reply */
     uint64_t refused_at;                  /* relay_nodes.arrivals of a node that lacks GUEST_WALK */
 };
 

@@ -27,6 +27,9 @@
 #define HABIT_MIN      3
 #define HABIT_MAX      8
 #define SMALL_CONTENTS KIB(40) /* with the entries, such a reply is small as in relay_ask */
+/* A late reply wastes as much time as walks save on dozens of entries. */
+#define PASSES_MIN 4U
+#define PASSES_MAX 64U
 
 void walk_init(struct walk *w)
 {
@@ -102,6 +105,16 @@ static void pace(struct walk *w, size_t bytes, uint64_t took_ns)
         w->contents_max = CLAMP(in_time, w->contents_max, GUEST_WALK_CONTENTS_MAX);
     else if (bytes > w->contents_max / 2)
         w->contents_max = MAX(w->contents_max / 2, CONTENTS_MIN);
+}
+
+/* A reply that comes after its lease is no better than a LOOKUP's, and the node may have spent that time on reads that it
+ * then gave up. A busy disk is slow only for some reads, so one timely reply does not undo a late one. */
+static void back_off(struct walk *w, uint64_t took_ns)
+{
+    if (took_ns >= GUEST_LEASE_NS)
+        w->passes = w->next_passes = MIN(2 * w->next_passes + PASSES_MIN, PASSES_MAX);
+    else if (w->next_passes > 0)
+        w->next_passes--;
 }
 
 /* --- GUEST_WALK --- */
@@ -194,7 +207,9 @@ static int fetch(struct cache_call *k)
     }
     if (r || error)
         return r;
-    pace(&c->walk, k->answer.n, clock_boot_ns() - sent_ns);
+    const uint64_t took_ns = clock_boot_ns() - sent_ns;
+    pace(&c->walk, k->answer.n, took_ns);
+    back_off(&c->walk, took_ns);
     struct batch *b = decode_reply(k, bytes_of(request.p + names_at, request.n - names_at), lease);
     b->opens_files = in.contents > 0;
     b->opens_directories = in.directories > 0;
@@ -265,6 +280,10 @@ int walk_lookup(struct cache_call *k)
     }
     if (!is_next || !cache_wants_leases(c) || w->refused_at == c->nodes->arrivals)
         return directories_lookup(k);
+    if (w->passes > 0) {
+        w->passes--;
+        return directories_lookup(k);
+    }
     earn_names(w, 1);
     return fetch(k);
 }

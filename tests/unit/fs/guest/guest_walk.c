@@ -86,6 +86,46 @@ WALK(and_takes_one_message_for_each_file)
     assert_in_range(messages_of_walk(read_slowly), FILES, FILES + 10);
 }
 
+static unsigned late_walks;
+
+static int delay_walk(uint32_t node UNUSED, uint32_t opcode)
+{
+    if (opcode == GUEST_WALK) {
+        late_walks++;
+        pass_time(GUEST_LEASE_NS);
+    }
+    return 0;
+}
+
+WALK(a_node_that_is_too_slow_for_the_leases_gets_few_walks)
+{
+    late_walks = 0;
+    intercept = delay_walk;
+    (void)messages_of_walk(read_file);
+    assert_in_range(late_walks, 1, FILES / 25);
+}
+
+WALK(they_resume_once_it_is_fast_again)
+{
+    intercept = delay_walk;
+    (void)messages_of_walk(stat_file);
+    intercept = NULL;
+    for (unsigned i = 0; i < 2; i++) {
+        pass_time(LEASE_HOLD_NS);
+        list();
+        assert_in_range(messages_of_walk(stat_file), 1, i == 0 ? FILES : FILES / 30);
+    }
+}
+
+WALK(one_late_reply_costs_few_messages)
+{
+    intercept = delay_walk;
+    stat_file(listed[0]);
+    intercept = NULL;
+    list();
+    assert_in_range(messages_of_walk(stat_file), 1, FILES / 10);
+}
+
 /* --- changes show at once --- */
 
 WALK(another_mounts_chmod_shows_at_once)
