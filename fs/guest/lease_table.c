@@ -2,17 +2,21 @@
 #include "fs/guest/lease_table.h"
 
 #include <pthread.h>
+#include <sys/stat.h>
 #include "cluster/base/clock.h"
 #include "fs/change/change.h"
 #include "fs/coherence.h"
 #include "fs/core/core.h"
 #include "fs/schema/schema.h"
 
+#define ALL_HOLDERS UINT64_MAX
+
 struct granted_lease {
     fs_ino ino;
     uint64_t until_ns;
     uint64_t holder;
     uint16_t generation;
+    bool is_walked_file;
 };
 
 struct barred_inode {
@@ -25,6 +29,9 @@ struct lease_table {
     pthread_mutex_t lock; /* a leaf; guards what follows, and lease_holder.changes */
     GArray *leases;       /* struct granted_lease, oldest first. They are short, and so few. */
     GHashTable *barred;   /* a set of struct barred_inode */
+    struct {
+        uint64_t holder, until_ns;
+    } barred_walks; /* they lease no files */
     uint64_t paused_until_ns;
     uint64_t last_holder;
 };
@@ -60,6 +67,27 @@ static gboolean bar_is_over(gpointer barred, gpointer value UNUSED, gpointer now
     return ((const struct barred_inode *)barred)->until_ns <= *(const uint64_t *)now_ns;
 }
 
+static void bar_walks_over(struct lease_table *t, fs_ino ino, uint64_t now_ns)
+{
+    for (guint i = 0; i < t->leases->len; i++) {
+        const struct granted_lease *lease = lease_at(t, i);
+        if (lease->ino != ino || !lease->is_walked_file)
+            continue;
+        const bool bars_another =
+            now_ns < t->barred_walks.until_ns && t->barred_walks.holder != lease->holder;
+        t->barred_walks.holder = bars_another ? ALL_HOLDERS : lease->holder;
+        t->barred_walks.until_ns = now_ns + LEASE_BAR_NS;
+    }
+}
+
+static bool bars_walks_of(const struct lease_holder *h, uint64_t now_ns)
+{
+    const struct lease_table *t = h->table;
+
+    return now_ns < t->barred_walks.until_ns &&
+           (t->barred_walks.holder == h->id || t->barred_walks.holder == ALL_HOLDERS);
+}
+
 static void pause_for_change(struct lease_table *t, fs_ino ino, uint64_t now_ns)
 {
     const struct barred_inode barred = {ino, now_ns + LEASE_BAR_NS};
@@ -69,6 +97,7 @@ static void pause_for_change(struct lease_table *t, fs_ino ino, uint64_t now_ns)
     t->paused_until_ns = now_ns + LEASE_PAUSE_NS;
     if (ino)
         g_hash_table_add(t->barred, g_memdup2(&barred, sizeof(barred)));
+    bar_walks_over(t, ino, now_ns);
 }
 
 /* A mount would not use a lease that it gets during its own change, but that change would wait for it. */
@@ -153,14 +182,16 @@ unsigned lease_count_spare(const struct lease_holder *h)
 }
 
 /* Returns when the lease expires; 0: it is refused. */
-static uint64_t record(const struct lease_holder *h, uint16_t generation, fs_ino ino)
+static uint64_t record(const struct lease_holder *h, uint16_t generation, fs_ino ino,
+                       bool is_walked_file)
 {
     struct lease_table *t = h->table;
 
     pthread_mutex_lock(&t->lock);
     const uint64_t now_ns = clock_boot_ns();
-    const bool may = admits(h, ino, now_ns);
-    const struct granted_lease lease = {ino, now_ns + LEASE_HOLD_NS, h->id, generation};
+    const bool may = admits(h, ino, now_ns) && !(is_walked_file && bars_walks_of(h, now_ns));
+    const struct granted_lease lease = {ino, now_ns + LEASE_HOLD_NS, h->id, generation,
+                                        is_walked_file};
     if (may)
         g_array_append_val(t->leases, lease);
     pthread_mutex_unlock(&t->lock);
@@ -170,19 +201,31 @@ static uint64_t record(const struct lease_holder *h, uint16_t generation, fs_ino
 /* The volume invalidates an inode before it announces the change. So either the second look finds the inode invalid,
  * or the change finds the lease. The first look only avoids a useless record. An inode without a name gets no lease,
  * because a close would have to wait for it. */
-bool lease_grant(const struct lease_holder *h, uint16_t generation, fs_ino ino,
-                 struct lease_grant *ret)
+static bool grant(const struct lease_holder *h, uint16_t generation, fs_ino ino, bool is_entry,
+                  struct lease_grant *ret)
 {
     struct volume *v = h->table->volume;
     struct valid_attr valid;
 
     if (!volume_get_valid_attr(v, ino, &valid) || valid.attr.nlink == 0)
         return false;
-    const uint64_t until_ns = record(h, generation, ino);
+    const uint64_t until_ns = record(h, generation, ino, is_entry && !S_ISDIR(valid.attr.mode));
     if (!until_ns || !volume_get_valid_attr(v, ino, &valid) || valid.until_ns < until_ns)
         return false;
     *ret = (struct lease_grant){valid.attr, until_ns};
     return true;
+}
+
+bool lease_grant(const struct lease_holder *h, uint16_t generation, fs_ino ino,
+                 struct lease_grant *ret)
+{
+    return grant(h, generation, ino, false, ret);
+}
+
+bool lease_grant_entry(const struct lease_holder *h, uint16_t generation, fs_ino ino,
+                       struct lease_grant *ret)
+{
+    return grant(h, generation, ino, true, ret);
 }
 
 /* --- life --- */

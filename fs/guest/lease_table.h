@@ -10,6 +10,8 @@
  * - A lease lies within the time for which the volume's cached inode is valid. So it holds even if this node dies.
  * - Once a change has to wait, the table grants nothing for LEASE_PAUSE_NS. So whatever guests do, changes wait for at
  *   most LEASE_HOLD_NS in that time. The inode that was changed gets no lease for LEASE_BAR_NS.
+ * - Walks lease so many files that a bar on one would not end the pauses. So if a change waits for such a lease, that
+ *   mount's walks lease no files for LEASE_BAR_NS. If it happens to another mount meanwhile, no mount's walks do.
  *
  * Any thread. Times are those of clock_boot_ns. Nothing here sends a request.
  */
@@ -56,3 +58,6 @@ struct lease_grant {
 /* False: it is refused, for example because the inode is not cached. generation: that of the request. */
 NODISCARD bool lease_grant(const struct lease_holder *h, uint16_t generation, fs_ino ino,
                            struct lease_grant *ret);
+/* The same for an entry of a walk. */
+NODISCARD bool lease_grant_entry(const struct lease_holder *h, uint16_t generation, fs_ino ino,
+                                 struct lease_grant *ret);

@@ -64,7 +64,7 @@ static bool lease_entry(const struct walk *w, const char *name, struct volume_at
     if (clock_wall_ns() - QUIET_NS < a->ctime_ns ||
         (!S_ISDIR(a->mode) && inode_is_open(r->guest, a->ino)) ||
         volume_name_until(r->volume, r->ino, name, a->ino, &hash) < w->directory.until_ns ||
-        !lease_grant(&r->guest->holder, guest_generation(&r->head), a->ino, &lease))
+        !lease_grant_entry(&r->guest->holder, guest_generation(&r->head), a->ino, &lease))
         return false;
     *a = lease.attr;
     return true;

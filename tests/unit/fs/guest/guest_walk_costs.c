@@ -30,19 +30,65 @@ WALK(nor_one_that_has_changed_by_a_clock_that_is_ahead)
     assert_int_equal(take_slept_ns(), 0);
 }
 
-WALK(a_poller_that_lists_delays_the_writer_of_a_file_once_a_minute)
-{
-    const uint64_t period_ns = LEASE_PAUSE_NS + LEASE_HOLD_NS;
+#define POLL_NS (LEASE_PAUSE_NS + LEASE_HOLD_NS)
+#define POLLS   (LEASE_BAR_NS / POLL_NS - 1) /* within a minute */
 
-    for (uint64_t ns = 0; ns + period_ns < LEASE_BAR_NS; ns += period_ns) {
-        age_files();
-        list();
-        stat_file(listed[0]);
-        stat_file(listed[1]);
-        write_elsewhere(second, listed[1]);
-        pass_time(period_ns);
-    }
+static void poll_and_write(unsigned i)
+{
+    age_files();
+    list();
+    stat_file(listed[i]);
+    write_elsewhere(find(elsewhere, dir, listed[i]), listed[i]);
+    pass_time(POLL_NS);
+}
+
+/* Whether a walk of a new guest of the node gets a lease on this entry of `dir`. */
+static bool neighbour_leases(uint64_t mount, const char *name)
+{
+    struct kernel neighbour = kernel_of(&observer, "/home", mount);
+
+    neighbour.guests = servers[1].guests;
+    assert_int_equal(k_lookup(&neighbour, TOP, "d"), dir);
+    T_OK(ASK(&neighbour, GUEST_WALK, dir, &(struct guest_walk_in){0}, name));
+    const uint32_t flags = get_le32(answer_of(&neighbour).p + offsetof(struct guest_entry, flags));
+    kernel_end(&neighbour);
+    return flags & GUEST_LEASED;
+}
+
+/* Each delay also pauses the leases of all guests of the node. */
+WALK(a_poller_that_lists_delays_the_writers_of_its_files_once_a_minute)
+{
+    for (unsigned i = 0; i < POLLS; i++)
+        poll_and_write(i);
     assert_int_equal(take_slept_ns(), LEASE_HOLD_NS);
+}
+
+WALK(other_guests_keep_their_leases_meanwhile)
+{
+    for (unsigned i = 0; i < 3; i++)
+        poll_and_write(i);
+    stat_file(listed[3]);
+    write_elsewhere(find(elsewhere, dir, listed[3]), listed[3]);
+    assert_true(neighbour_leases(12, listed[4]));
+}
+
+WALK(the_poller_gets_its_own_back_after_that_minute)
+{
+    poll_and_write(0);
+    pass_time(LEASE_BAR_NS);
+    age_files();
+    list();
+    assert_in_range(messages_of_walk(stat_file), 1, FILES / 10);
+}
+
+WALK(any_number_of_pollers_delay_them_twice_a_minute)
+{
+    for (unsigned i = 0; i < POLLS; i++) {
+        (void)neighbour_leases(12 + i, listed[i]);
+        write_elsewhere(find(elsewhere, dir, listed[i]), listed[i]);
+        pass_time(POLL_NS);
+    }
+    assert_int_equal(take_slept_ns(), 2 * LEASE_HOLD_NS);
 }
 
 WALK(a_guess_recalls_no_delegation)
