@@ -14,6 +14,7 @@
 #include "cluster/base/version.h"
 #include "mr/task/confine/confine.h"
 #include "mr/task/confine/question.h"
+#include "mr/task/confine/tripwires.h"
 #include "mr/task/process/command.h"
 #include "mr/task/process/native_proxy.h"
 #include "mr/task/process/sandbox.h"
@@ -160,7 +161,7 @@ static void use_side_files(const struct spec *s, struct spec_command *c)
     for (guint i = 0; i < s->files->len; i++) {
         const struct spec_file *f = s->files->pdata[i];
         if (strcmp(f->path + 1, f->name) == 0 && access(f->name, F_OK) == 0 &&
-            access(f->path, F_OK) < 0)
+            (tripwires_lie_on(f->path) || access(f->path, F_OK) < 0))
             g_ptr_array_add(paths, f->path);
     }
     char *here = c->text ? spec_command_here(c->text, paths) : NULL;

@@ -165,6 +165,27 @@ int tripwires_lay(struct errmsg *msg)
 
 /* --- checking --------------------------------------------------------------------------------- */
 
+static bool is_link(const char *path)
+{
+    g_autofree char *plain = g_canonicalize_filename(path, "/");
+    for (guint i = 0; i < wires->len; i++)
+        if (g_str_equal(plain, wire_at(i)->link))
+            return true;
+    return false;
+}
+
+/* Each step counts, because ".." leads out of a wire only after it has tripped. */
+bool tripwires_lie_on(const char *path)
+{
+    if (!wires)
+        return false;
+    g_autofree char *part = g_strdup(path);
+    for (char *slash; (slash = strrchr(part, '/')); *slash = '\0')
+        if (is_link(part))
+            return true;
+    return false;
+}
+
 GPtrArray *tripwires_find_tripped(void)
 {
     GPtrArray *paths = NULL;

@@ -24,6 +24,9 @@ void tripwires_choose(const GPtrArray *view, char *const *paths, char *const *un
 /* Before root_seal. */
 NODISCARD int tripwires_lay(struct errmsg *msg);
 
+/* Does this absolute path lead to or through a wire, by its text? Then it does not exist, and the task must not look it
+ * up for its own purposes: that would be blamed on a command. */
+bool tripwires_lie_on(const char *path);
 /* The paths that were looked for since the wires were laid or reset. NULL: none; else g_ptr_array_unref. */
 GPtrArray *tripwires_find_tripped(void);
 void tripwires_reset(void);

@@ -2,6 +2,7 @@
 #include "mr/task/process/sources.h"
 
 #include <string.h>
+#include "mr/task/confine/tripwires.h"
 
 #define TEXT_PROOF_BYTES KIB(4) /* a file with a NUL in so many is no script */
 
@@ -46,6 +47,8 @@ static GPtrArray *collect(const struct spec *s, bool compiled)
     }
     g_autoptr(GPtrArray) paths = paths_in_spec(s);
     for (guint i = 0; i < paths->len; i++) {
+        if (tripwires_lie_on(paths->pdata[i]))
+            continue;
         g_autoptr(GBytes) file = map_file(paths->pdata[i]);
         /* Other binary files are data, which may be huge. */
         const bool is_program = compiled && g_file_test(paths->pdata[i], G_FILE_TEST_IS_EXECUTABLE);

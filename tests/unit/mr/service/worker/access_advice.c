@@ -10,6 +10,7 @@
 #define SET "raftfsctl set job-access "
 /* Nothing listens in a job's own network. */
 #define CONNECT "bash -c ': </dev/tcp/127.0.0.1/1' 2>/dev/null"
+#define CSV     "format: csv\nheader: yes\n"
 
 static struct rig g;
 static const char *dir; /* on the node */
@@ -58,9 +59,21 @@ static void put_program(const char *path, const char *text)
     T_OK(chmod(expand(path), 0755));
 }
 
+static void put_raftfs_program(const char *path, const char *text)
+{
+    for (const char *slash = path; (slash = strchr(slash + 1, '/'));) {
+        g_autofree char *above = g_strndup(path, (gsize)(slash - path));
+        rig_mkdir(&g, above);
+    }
+    rig_put(&g, path, text);
+    struct volume_attr a;
+    T_OK(volume_resolve(g.v, NULL, path, false, &a));
+    T_OK(volume_setattr(g.v, a.ino, &g.who, VOLUME_MODE, &(struct volume_attr){.mode = 0755}, &a));
+}
+
 static const char *run(const char *lines)
 {
-    g_autofree char *spec = g_strconcat("input: /in\ntries: 1\n", expand(lines), "\n", NULL);
+    g_autofree char *spec = g_strconcat("input: /in*\ntries: 1\n", expand(lines), "\n", NULL);
     T_OK(rig_submit(&g, "x", spec));
     return rig_wait(&g, "x");
 }
@@ -278,6 +291,46 @@ TEST(a_path_that_is_only_text_or_not_on_the_node_is_no_failure)
     put_program("@D/own", "a\n");
     if (g_str_has_prefix(dir, "/tmp/"))
         assert_string_equal(run("map: mkdir -p @D; cat >@D/own; cat @D/own"), "done");
+    rig_end(&g);
+}
+
+TEST(the_search_for_scripts_does_not_look_for_a_hidden_path)
+{
+    begin_outside_tmp();
+    put_program("@D/data/bots", "a\n");
+    rig_put(&g, "/in", "a,b\n1,2\n");
+    rig_put(&g, "/in-wider", "a,b,c\n3,4,5\n");
+    assert_string_equal(run(CSV "map: grep -v @D/data/bots | cat"), "done");
+    assert_string_equal(run(CSV "map: grep -v -e @D//data -e @D/data/../x | cat"), "done");
+    rig_end(&g);
+}
+
+TEST(the_search_for_the_names_of_a_printed_header_does_not_look_for_a_hidden_path)
+{
+    begin_outside_tmp();
+    put_program("@D/data/bots", "a\n");
+    rig_put(&g, "/in", "a,b\n1,2\n");
+    assert_string_equal(
+        run(CSV "map: grep -v @D/data/bots | sed 1ix,y\nthen:\n" CSV "map: @select 1"), "done");
+    rig_end(&g);
+}
+
+TEST(a_command_that_goes_on_without_a_hidden_path_fails_also_after_the_search_for_scripts)
+{
+    begin_outside_tmp();
+    put_program("@D/data/bots", "a\n");
+    rig_put(&g, "/in", "a,b\n1,2\n");
+    rig_put(&g, "/in-wider", "a,b,c\n3,4,5\n");
+    expect_cure(CSV "map: test -f @D/data/bots; cat", "@D/data/bots");
+    rig_end(&g);
+}
+
+TEST(a_program_from_raftfs_runs_although_its_directory_on_the_node_is_watched)
+{
+    begin_outside_tmp();
+    put_program("@D/data/bots", "a\n");
+    put_raftfs_program(expand("@D/data/tool"), "#!/bin/sh\ncat\n");
+    assert_string_equal(run("map: @D/data/tool stat '@D/data/bots'"), "done");
     rig_end(&g);
 }
 
