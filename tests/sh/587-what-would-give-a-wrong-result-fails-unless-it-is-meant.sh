@@ -51,6 +51,14 @@ gives '10 20' "$csv" "map: sh $T/by-name"
 gives '10 20' "$csv" "map: sh $T/compiled"
 fails_with 'is column 3 here' "$csv" "map: test -s $T/database && cut -d, -f2"
 fails_with 'is column 3 here' "$csv" 'files: /by-place' 'map: sh by-place'
+gives '10 20' "$csv" 'files: /database' 'map: sh database'
+
+say "only a compiled program is searched to its end"
+truncate -s 9M padding && cat padding by-name >model && { tr '\0' x <padding && cat by-name; } >list || fail "padding"
+fails_with 'is column 3 here' "$csv" 'files: /model /list /by-place' 'map: sh by-place'
+chmod +x model list
+fails_with 'is column 3 here' "$csv" "map: test -s $T/list && cut -d, -f2"
+gives '10 7' "$csv" 'files: /model /by-place' 'map: sh by-place'
 
 say "columns may be added at the end, or renamed, but not swapped there"
 files 'city,amount\nRome,10\n' 'city,Amount,a,b\nRome,20,1,2\n' 'town,sum\nRome,30\n'

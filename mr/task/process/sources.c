@@ -5,6 +5,7 @@
 #include "mr/task/confine/tripwires.h"
 
 #define TEXT_PROOF_BYTES KIB(4) /* a file with a NUL in so many is no script */
+#define HEAD_BYTES       MIB(8) /* of any file but a compiled program are searched */
 
 static GString *text_of_spec(const struct spec *s)
 {
@@ -35,27 +36,34 @@ static struct bytes view(GBytes *b)
     return bytes_of(g_bytes_get_data(b, NULL), g_bytes_get_size(b));
 }
 
+static bool is_binary(GBytes *file)
+{
+    return memchr(view(file).p, '\0', MIN(view(file).n, TEXT_PROOF_BYTES));
+}
+
+/* Only a compiled program counts to its end. Other large files are data, which every task would read. */
+static void add_file(GPtrArray *all, const char *path, bool is_side_input, bool compiled)
+{
+    g_autoptr(GBytes) file = map_file(path);
+    if (!file)
+        return;
+    if (compiled && is_binary(file) && g_file_test(path, G_FILE_TEST_IS_EXECUTABLE))
+        g_ptr_array_add(all, TAKE(file));
+    else if (is_side_input || !is_binary(file)) /* byte code is binary, but not executable */
+        g_ptr_array_add(all, g_bytes_new_from_bytes(file, 0, MIN(view(file).n, HEAD_BYTES)));
+}
+
 /* Of GBytes. compiled: also programs on this machine that are no scripts. */
 static GPtrArray *collect(const struct spec *s, bool compiled)
 {
     GPtrArray *all = g_ptr_array_new_with_free_func((GDestroyNotify)g_bytes_unref);
     g_ptr_array_add(all, g_string_free_to_bytes(text_of_spec(s)));
-    for (guint i = 0; i < s->files->len; i++) {
-        GBytes *side = map_file(((const struct spec_file *)s->files->pdata[i])->name);
-        if (side)
-            g_ptr_array_add(all, side);
-    }
+    for (guint i = 0; i < s->files->len; i++)
+        add_file(all, ((const struct spec_file *)s->files->pdata[i])->name, true, compiled);
     g_autoptr(GPtrArray) paths = paths_in_spec(s);
-    for (guint i = 0; i < paths->len; i++) {
-        if (tripwires_lie_on(paths->pdata[i]))
-            continue;
-        g_autoptr(GBytes) file = map_file(paths->pdata[i]);
-        /* Other binary files are data, which may be huge. */
-        const bool is_program = compiled && g_file_test(paths->pdata[i], G_FILE_TEST_IS_EXECUTABLE);
-        if (file &&
-            (is_program || !memchr(view(file).p, '\0', MIN(view(file).n, TEXT_PROOF_BYTES))))
-            g_ptr_array_add(all, TAKE(file));
-    }
+    for (guint i = 0; i < paths->len; i++)
+        if (!tripwires_lie_on(paths->pdata[i]))
+            add_file(all, paths->pdata[i], false, compiled);
     return all;
 }
 

@@ -9,7 +9,7 @@
 
 /* Appends all of it, but at most `limit` bytes of each file. */
 void sources_append(const struct spec *s, size_t limit, GString *to);
-/* Also searches compiled programs. Reads the files, so the caller should keep the answer. */
+/* Also searches compiled programs, but only the first MiBs of other files. The caller should keep the answer. */
 bool sources_mention(const struct spec *s, const char *word);
 /* Is some of it in files? At submission these are not at hand. */
 bool sources_have_files(const struct spec *s);
