@@ -121,6 +121,8 @@ int column_order_wrong_width(struct table_reader *r, struct bytes record, struct
 {
     static const char why[] = "the record has another number of fields than the header, so it "
                               "cannot be put into the order of the first file";
+    if (r->warned_width && r->options->old_rules)
+        return 0;
     const char *comment = advise_comment(r, record);
     if (comment) { /* it is passed on as it is, like one in any other file */
         if (!r->warned_width)
@@ -132,6 +134,7 @@ int column_order_wrong_width(struct table_reader *r, struct bytes record, struct
                           "%s (correct it, or set skip-bad; to get each file as it is, replace "
                           "header by skip-lines)",
                           why);
+    r->warned_width |= rc == 0;
     return rc < 0 && r->sink.bad ? errmsg_set(msg, -ERR_FORMAT, "%s", why) : rc;
 }
 

@@ -36,6 +36,8 @@ static int check_ragged(struct table_reader *r, const struct raw_record *record,
 {
     static const char why[] = "the line has another number of fields than the header, so a name is "
                               "right only if the columns up to it are filled, and have no blanks";
+    if (r->warned_width && r->options->old_rules)
+        return 0;
     if (ends_with_command(r, record)) {
         if (!r->warned_width)
             table_warn(r, "width", why);
@@ -44,6 +46,7 @@ static int check_ragged(struct table_reader *r, const struct raw_record *record,
     }
     /* The caller adds the place to an error. */
     const int rc = table_object(r, msg, "width", "%s", why);
+    r->warned_width |= rc == 0;
     return rc == 0 ? 0 : errmsg_set(msg, rc, "%s (if they are, use numbers instead of names)", why);
 }
 

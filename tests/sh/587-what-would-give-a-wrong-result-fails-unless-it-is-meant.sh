@@ -87,6 +87,8 @@ files 'a,b\n1,10\n' 'b,a\n20,2\n3,0,3\n40,4\n'
 fails_with 'x.job:1: /t/2:3: the record has another number of fields' "$csv" 'map: cat'
 gives '1,10 2,20 4,40' "$csv" 'map: cat' 'skip-bad: 1'
 gives '1,10 20,2 3,0,3 40,4' 'input: /t' 'format: csv' 'skip-lines: 1' 'map: cat'
+files 'a,b\n1,10\n' 'b,a\n20,2\n# only a warning\n3,0,3\n'
+fails_with '/t/2:4: the record has another number of fields' "$csv" 'map: cat'
 
 say "names between blanks"
 blanks='input: /t
@@ -99,7 +101,7 @@ fails_with 'use numbers' "$blanks" 'map: @select SIZE'
 gives '10 20' "$blanks" 'map: @select 2'
 files 'USER RSS CMD\nann 10 sh -c x\nann 20 top\n'
 gives '10 20' "$blanks" 'map: @select RSS'
-files 'USER RSS CMD\nann 20 top\n10 sh\n'
+files 'USER RSS CMD\nann 20 sh -c x\n10 sh\n'
 fails_with 'use numbers' "$blanks" 'map: @select RSS'
 
 say "a filter reads an archive"
