@@ -164,6 +164,7 @@ struct client {
     uint64_t session;                   /* lock; 0 none */
     bool session_lost, session_opening; /* lock */
     uint64_t unconfirmed; /* the opening thread's: the next session, until it has inherited; or 0 */
+    uint64_t skipped;     /* .. the last such one that had ended before it could be used; or 0 */
     _Atomic bool evicted; /* changes under the lock */
     uint64_t holder;                    /* atomic: the session, if it has sent a TAKE; else 0 */
     uint64_t awake_ns;                  /* atomic, clock_boot_ns: the keeper was at work */

@@ -37,19 +37,31 @@ static void was_awake(struct client *c, uint64_t boot_ns)
     __atomic_store_n(&c->awake_ns, boot_ns, __ATOMIC_RELEASE);
 }
 
-/* True if the cluster has heard it. */
-static bool keep_alive(struct client *c, uint64_t session, unsigned ms,
-                       struct client_cancel *cancel)
+/* *ret_ended is set only if the cluster has answered. */
+static int send_keepalive(struct client *c, uint64_t session, uint64_t deadline_ns,
+                          struct client_cancel *cancel, bool *ret_ended)
 {
     struct client_call *call CLEANUP(call_destroy) = call_create(c, MSG_status);
     struct msg_keepalive m = {.client = session};
-    uint64_t began_ns = clock_boot_ns();
 
     call_is_small(call);
     call->urgent = true;
     FRAME(&call->frame, keepalive, call->ticket.id, &m);
-    int r = call_run(c, call, deadline_in(ms), cancel);
-    if (r == 0 && call_status(call) == ERR_NO_SESSION)
+    int r = call_run(c, call, deadline_ns, cancel);
+    if (r == 0)
+        *ret_ended = call_status(call) == ERR_NO_SESSION;
+    return r;
+}
+
+/* True if the cluster has heard it. */
+static bool keep_alive(struct client *c, uint64_t session, unsigned ms,
+                       struct client_cancel *cancel)
+{
+    uint64_t began_ns = clock_boot_ns();
+    bool ended = false;
+
+    int r = send_keepalive(c, session, deadline_in(ms), cancel, &ended);
+    if (ended)
         session_lose(c, session);
     was_awake(c, began_ns); /* also if nobody answers: that is no sleep */
     return r == 0;
@@ -146,6 +158,24 @@ static int ask_for_session(struct client *c, uint64_t deadline_ns, struct client
     return 0;
 }
 
+/* Nobody has kept c->unconfirmed alive since the last attempt. If it has ended, it still inherits and is inherited
+ * from, because an administrator may have evicted either it or the one before. */
+static int skip_if_ended(struct client *c, uint64_t previous, uint64_t deadline_ns,
+                         struct client_cancel *cancel)
+{
+    bool ended = false, evicted;
+
+    int r = send_keepalive(c, c->unconfirmed, deadline_ns, cancel, &ended);
+    if (!ended)
+        return r;
+    r = eviction_inherit(c, c->unconfirmed, c->skipped ?: previous, cancel, &evicted);
+    if (r < 0)
+        return r;
+    c->skipped = c->unconfirmed;
+    c->unconfirmed = 0;
+    return 0;
+}
+
 /* Lets go of the lock meanwhile. */
 static int open_locked(struct client *c, uint64_t deadline_ns, struct client_cancel *cancel)
 {
@@ -154,9 +184,11 @@ static int open_locked(struct client *c, uint64_t deadline_ns, struct client_can
 
     c->session_opening = true;
     pthread_mutex_unlock(&c->lock);
-    int r = c->unconfirmed ? 0 : ask_for_session(c, deadline_ns, cancel, &c->unconfirmed);
+    int r = c->unconfirmed ? skip_if_ended(c, previous, deadline_ns, cancel) : 0;
+    if (r == 0 && !c->unconfirmed)
+        r = ask_for_session(c, deadline_ns, cancel, &c->unconfirmed);
     if (r == 0) /* in this order, for the reason that session_end.h gives */
-        r = eviction_inherit(c, c->unconfirmed, previous, cancel, &evicted);
+        r = eviction_inherit(c, c->unconfirmed, c->skipped ?: previous, cancel, &evicted);
     pthread_mutex_lock(&c->lock);
     c->session_opening = false;
     if (r == 0)
@@ -164,7 +196,7 @@ static int open_locked(struct client *c, uint64_t deadline_ns, struct client_can
     if (r == 0) {
         c->evicted |= evicted;
         c->session = c->unconfirmed;
-        c->unconfirmed = 0;
+        c->unconfirmed = c->skipped = 0;
         __atomic_store_n(&c->holder, 0, __ATOMIC_RELEASE);
         c->session_lost = false;
         was_awake(c, clock_boot_ns());

@@ -10,7 +10,7 @@ foreach name : ['adopt', 'closest_node', 'conf', 'delegation', 'groups', 'leader
       dependencies: [client_dep, t_dep, threads]),
     suite: ['unit', 'threads'], timeout: 120)
 endforeach
-foreach name, wrapped : {'dial': 'addr_resolve', 'local_node': 'wire_address_is_local', 'progress': 'tcp_backlog_position'}
+foreach name, wrapped : {'dial': 'addr_resolve', 'inherit': 'eviction_inherit', 'local_node': 'wire_address_is_local', 'progress': 'tcp_backlog_position'}
   test('client-' + name,
     executable('test_client_' + name, name + '.c',
       link_args: '-Wl,--wrap=' + wrapped,
