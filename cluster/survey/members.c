@@ -93,8 +93,10 @@ static int members_ask_leader(struct client *c, uint64_t deadline_ns, ask_fn *as
     uint32_t ids[NODES_MAX], hint = 0;
     unsigned n = client_nodes(c, ids, NODES_MAX), at = 0;
     struct errmsg why = {"an election may be under way"};
-    for (uint64_t now; (now = clock_mono_ns()) < deadline_ns;) {
-        unsigned ms = (unsigned)MIN((deadline_ns - now) / 1000000 + 1, ASK_MS);
+    /* A caller that repeats a refused request is late for its last attempt, and must still hear the reason. */
+    const uint64_t end_ns = MAX(deadline_ns, clock_deadline(ASK_MS));
+    for (uint64_t now; (now = clock_mono_ns()) < (at < n || hint ? end_ns : deadline_ns);) {
+        unsigned ms = (unsigned)MIN((end_ns - now) / 1000000 + 1, ASK_MS);
         uint32_t node = hint ? hint : ids[at++ % n];
         struct verdict v = {0};
         struct errmsg text = {""};

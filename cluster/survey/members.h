@@ -2,7 +2,8 @@
 /*
  * members.h - asks a cluster which nodes belong to it, and asks its leader to change that.
  *
- * Both find the leader themselves: node by node, following the hints.
+ * Both find the leader themselves: node by node, following the hints. However close the deadline is, they get
+ * up to three seconds for one round.
  */
 #pragma once
 

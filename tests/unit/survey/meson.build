@@ -15,3 +15,8 @@ test('survey_leader_query',
     link_args: '-Wl,--wrap=members_get',
     implicit_include_directories: false, dependencies: [survey_dep, t_dep]),
   suite: 'unit')
+test('survey_members',
+  executable('survey_members', 'members.c',
+    link_args: '-Wl,--wrap=client_nodes,--wrap=client_ask_node_msg',
+    implicit_include_directories: false, dependencies: [survey_dep, t_dep]),
+  suite: 'unit')
