@@ -4,7 +4,7 @@
 
 #include "cluster/client/client.h"
 
-/* Waits until the deadline for the members that answer. Prints a warning for each of the others, and for each that is
- * still behind. `change` and `consequence` are parts of that sentence. */
+/* Waits until the deadline for the members that answer, and names those that take a while. Prints a warning for each of
+ * the others, and for each that is still behind. `change` and `consequence` are parts of that sentence. */
 void await_applied(struct client *c, uint64_t deadline_ns, const char *change,
                    const char *consequence);

@@ -459,6 +459,8 @@ static const struct known_cert *tell_revoked(struct ctl *ctl, const char *dir, G
     g_autofree char *users = cert && !replaces ? lockout_describe_users(c, cert) : NULL;
     if (cert && known_cert_revoke(c, &cert->is.who, ctl_deadline(ctl), &msg) < 0)
         return ctl_error("cert %s %s: %s", verb, which, msg.text), NULL;
+    if (cert)
+        known_certs_await_revoked(c, ctl_deadline(ctl));
     if (users)
         (void)fputs(users, stderr);
     return cert;

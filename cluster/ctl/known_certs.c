@@ -147,11 +147,12 @@ int known_cert_revoke(struct client *c, const struct tls_peer *who, uint64_t dea
                       struct errmsg *msg)
 {
     const struct msg_cert_revoke m = {.key = who->key, .name = bytes_str(who->name)};
-    const int err = LEADER_TELL(c, deadline_ns, cert_revoke, &m, msg);
-    if (err == 0)
-        await_applied(c, deadline_ns, "the revocation",
-                      "it accepts the key until it has caught up");
-    return err;
+    return LEADER_TELL(c, deadline_ns, cert_revoke, &m, msg);
+}
+
+void known_certs_await_revoked(struct client *c, uint64_t deadline_ns)
+{
+    await_applied(c, deadline_ns, "the revocation", "it accepts the key until it has caught up");
 }
 
 int known_cert_retire(const struct known_cert *cert, const char *dir, struct errmsg *msg)

@@ -31,8 +31,9 @@ NODISCARD int known_certs_sync(GArray *all, struct client *c, uint64_t deadline_
 /* The same for commands that work offline: it gives up at once if no node runs, and else after a few seconds. */
 NODISCARD int known_certs_try_sync(GArray *all, const struct ctl *ctl, struct errmsg *msg);
 
-/* Also waits until the nodes refuse it. Those that may not by the deadline only get a warning. */
 NODISCARD int known_cert_revoke(struct client *c, const struct tls_peer *who, uint64_t deadline_ns,
                                 struct errmsg *msg);
+/* Waits until the nodes refuse all that were revoked so far. Those that may not by the deadline only get a warning. */
+void known_certs_await_revoked(struct client *c, uint64_t deadline_ns);
 /* Puts the files of a revoked one aside, unless they belong to another key of that name. */
 NODISCARD int known_cert_retire(const struct known_cert *cert, const char *dir, struct errmsg *msg);

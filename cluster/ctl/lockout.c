@@ -22,6 +22,7 @@ struct lockout {
     GArray *certs;                    /* known_certs.h */
     struct session_list sessions;     /* from before the removal, which may change the leader */
     const char *addresses[NODES_MAX]; /* of cmd->removed; "": it had left before */
+    bool has_revoked;
     struct arena arena;
 };
 
@@ -218,6 +219,7 @@ static int revoke_unless_used(struct lockout *l, const struct known_cert *cert, 
     int err = known_cert_revoke(l->cmd->client, &cert->is.who, next_deadline(l), msg);
     if (err < 0)
         return errmsg_prefix(msg, err, "revoke %s", cert->name);
+    l->has_revoked = true;
     printf("The key %s is revoked.\n", cert->name);
     return known_cert_retire(cert, l->cmd->dir, msg);
 }
@@ -278,6 +280,8 @@ int lockout_run(struct lockout *l)
     if (err < 0)
         return ctl_error("node: the machine may still have access: %s; run the same command again",
                          msg.text);
+    if (l->has_revoked)
+        known_certs_await_revoked(c->client, next_deadline(l));
     name_other_keys(l);
     for (unsigned i = 0; i < c->removed.n; i++) { /* A record that stays does no harm. */
         g_autofree char *name = g_strdup_printf(HELD_KEYS_RECORD, c->removed.ids[i]);

@@ -21,6 +21,7 @@ ctl --timeout 120 cert revoke first >out 2>err &
 revoker=$!
 is_revoked() { ctl cert list >list && ! grep "^$1 .*[0-9]$" list; }
 wait_for 60 is_revoked first || fail "it is not revoked"
+wait_for 60 grep -q "waiting for n$late to apply the revocation" out || fail "it does not say what it waits for: $(cat out err)"
 net_heal
 wait $revoker || fail "revoke: $(cat err)"
 same "$(metrics first)" 403 "the answer of n$late"
