@@ -380,17 +380,20 @@ static int check_addresses(struct node_cmd *c, const struct cluster_init_node *n
     struct errmsg msg = {""};
     if (members_ask(c->client, c->deadline_ns, &now, &msg) < 0)
         return ctl_error("node: %s", msg.text);
-    for (const struct cluster_init_node *node = nodes; node < nodes + n; node++)
+    const uint64_t until_ns = MIN(c->deadline_ns, clock_deadline(ALIAS_MS));
+    for (const struct cluster_init_node *node = nodes; node < nodes + n; node++) {
+        const struct machine_host host = machine_look_up(node->address, until_ns);
         for (const struct member *m = r->members; m < r->members + r->n_members; m++) {
             const char *at = members_address(&now, m->node);
             if (m->roles == 0 || m->node == node->id || g_str_equal(at, node->address) ||
-                !machine_is_same_port(at, node->address))
+                !machine_is_same_port(&host, at))
                 continue;
             if (m->node != old || members_ask_node(c->client, old, ASK_MS, &answer, &msg) == 0)
                 return ctl_error("node: %s is the address of n%u (%s): %sgive n%u another one",
                                  node->address, m->node, at,
                                  m->node == old ? "stop that node first, or " : "", node->id);
         }
+    }
     node_renew_deadline(c); /* a silent name server may have used it up */
     return CTL_OK;
 }

@@ -3,6 +3,7 @@
 #include "cluster/ctl/node_cmd.h"
 
 #include <stdio.h>
+#include "cluster/base/clock.h"
 #include "cluster/base/proto/counters.h"
 #include "cluster/client/await.h"
 #include "cluster/ctl/newcomer.h"
@@ -88,10 +89,12 @@ static void warn_of_alias(const struct node_cmd *c, const struct homes *now)
 {
     const struct msg_members_reply *r = &now->members.reply;
     const struct cluster_init_node *node = &c->added.nodes[0];
+    const struct machine_host host =
+        machine_look_up(node->address, MIN(ctl_deadline(c->ctl), clock_deadline(ALIAS_MS)));
     for (const struct member *m = r->members; m < r->members + r->n_members; m++) {
         g_autofree char *zone = node_recorded_zone(now, m->node);
         if (m->roles == 0 || m->node == c->leaving || (zone && g_strcmp0(zone, c->zone) == 0) ||
-            !machine_is_alias(node->address, members_address(&now->members, m->node)))
+            !machine_is_alias(&host, members_address(&now->members, m->node)))
             continue;
         printf("Warning: n%u and n%u seem to be on one machine, which may then get two copies of "
                "the same data.\nGive both the same `zone` line in their configuration files.\n",

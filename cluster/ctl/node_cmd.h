@@ -10,6 +10,7 @@
 
 #define RETRY_US 200000
 #define ASK_MS   3000
+#define ALIAS_MS 10000 /* for all look-ups of one search for other spellings of a host */
 
 struct node_cmd {
     struct ctl *ctl;

@@ -3,8 +3,11 @@
 
 #include <ifaddrs.h>
 #include <limits.h>
+#include <poll.h>
 #include <string.h>
-#include "cluster/base/net/addr.h"
+#include <unistd.h>
+#include "cluster/base/clock.h"
+#include "cluster/base/net/resolve.h"
 #include "cluster/base/identity.h"
 #include "cluster/setup/cluster_files.h"
 #include "cluster/setup/machine_key.h"
@@ -24,28 +27,55 @@ bool machine_is_same(const char *a, const char *b)
     return g_ascii_strcasecmp(x.host, y.host) == 0;
 }
 
-bool machine_is_alias(const char *a, const char *b)
+/* Returns how many IP addresses the host has, or an error. They all get the same port. */
+static int resolve_host(const char *address, uint64_t deadline_ns,
+                        struct addr_sock ret[MACHINE_IPS_MAX])
 {
-    enum { SOCKS_MAX = 8 };
-    struct addr x = tcp_address(a), y = tcp_address(b);
-    struct addr_sock xs[SOCKS_MAX], ys[SOCKS_MAX];
-    if (!x.host[0] || !y.host[0] || machine_is_same(a, b))
+    struct resolve_request *request CLEANUP(resolve_end) = NULL;
+    struct pollfd done = {.events = POLLIN};
+    struct addr a = tcp_address(address);
+    const uint64_t now_ns = clock_mono_ns();
+    a.port = 1;
+    if (!a.host[0])
+        return 0;
+    if (addr_is_numeric(&a))
+        return addr_resolve(&a, NULL, ret, MACHINE_IPS_MAX);
+    if (now_ns >= deadline_ns)
+        return -ERR_TIMEOUT;
+    const int err = resolve_begin(&a, NULL, &request, &done.fd);
+    if (err < 0)
+        return err;
+    const struct timespec left = clock_timespec(deadline_ns - now_ns);
+    (void)ppoll(&done, 1, &left, NULL);
+    (void)close(done.fd);
+    return resolve_result(request, NULL, ret, MACHINE_IPS_MAX);
+}
+
+struct machine_host machine_look_up(const char *address, uint64_t deadline_ns)
+{
+    struct machine_host h = {.address = address, .deadline_ns = deadline_ns};
+    h.n_ips = resolve_host(address, deadline_ns, h.ips);
+    return h;
+}
+
+bool machine_is_alias(const struct machine_host *h, const char *address)
+{
+    struct addr_sock ips[MACHINE_IPS_MAX];
+    if (h->n_ips <= 0 || machine_is_same(h->address, address))
         return false;
-    x.port = y.port;
-    const int n_xs = addr_resolve(&x, NULL, xs, SOCKS_MAX);
-    const int n_ys = n_xs > 0 ? addr_resolve(&y, NULL, ys, SOCKS_MAX) : 0;
-    for (int i = 0; i < n_xs; i++)
-        for (int k = 0; k < n_ys; k++)
-            if (xs[i].len == ys[k].len && memcmp(&xs[i].any, &ys[k].any, xs[i].len) == 0)
+    const int n = resolve_host(address, h->deadline_ns, ips);
+    for (int i = 0; i < n; i++)
+        for (int k = 0; k < h->n_ips; k++)
+            if (ips[i].len == h->ips[k].len && memcmp(&ips[i].any, &h->ips[k].any, ips[i].len) == 0)
                 return true;
     return false;
 }
 
-bool machine_is_same_port(const char *a, const char *b)
+bool machine_is_same_port(const struct machine_host *h, const char *address)
 {
-    const uint16_t port = tcp_address(a).port;
-    return port != 0 && port == tcp_address(b).port &&
-           (machine_is_same(a, b) || machine_is_alias(a, b));
+    const uint16_t port = tcp_address(h->address).port;
+    return port != 0 && port == tcp_address(address).port &&
+           (machine_is_same(h->address, address) || machine_is_alias(h, address));
 }
 
 static bool is_own_address(const char *host)

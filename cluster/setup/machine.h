@@ -8,7 +8,10 @@
 #pragma once
 
 #include "cluster/base/arena.h"
+#include "cluster/base/net/addr.h"
 #include "cluster/setup/cluster_init.h"
+
+#define MACHINE_IPS_MAX 8
 
 struct node_list {
     unsigned n;
@@ -21,12 +24,23 @@ NODISCARD int machine_parse(const char *text, struct node_list *list, struct err
 
 /* These take the addresses of nodes. */
 bool machine_is_same(const char *a, const char *b);
-/* The hosts are spelled differently, but have an IP address in common. It may wait for the DNS. */
-bool machine_is_alias(const char *a, const char *b);
-/* The same port of the same host, or of an alias. It may wait for the DNS. */
-bool machine_is_same_port(const char *a, const char *b);
 /* The host is an address of this machine, or its name. Nothing is looked up. */
 bool machine_is_here(const char *address);
+
+/* A node's address, to be compared with others. The functions below wait for the DNS until the deadline; a name that
+ * is not resolved by then is nobody's alias. */
+struct machine_host {
+    const char *address; /* borrowed */
+    uint64_t deadline_ns;
+    int n_ips; /* or an error */
+    struct addr_sock ips[MACHINE_IPS_MAX];
+};
+
+struct machine_host machine_look_up(const char *address, uint64_t deadline_ns);
+/* The hosts are spelled differently, but have an IP address in common. */
+bool machine_is_alias(const struct machine_host *h, const char *address);
+/* The same port of the same host, or of an alias. */
+bool machine_is_same_port(const struct machine_host *h, const char *address);
 
 /* Where the node's data directory is created: on its disk if that is here, or else in the cluster's
  * directory `dir`, from where it has to be copied. g_free it. */
