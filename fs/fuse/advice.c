@@ -113,6 +113,12 @@ static int check_conf(const struct options *o, struct errmsg *msg)
     if (is_missing(o->conf)) {
         g_autofree char *problem =
             g_strdup_printf("conf=%s: %s", SHORT_PATH(o->conf), strerror(errno));
+        g_autofree char *retired = g_strconcat(o->conf, ".revoked", NULL);
+        if (g_file_test(retired, G_FILE_TEST_EXISTS))
+            return errmsg_set(msg, -ERR_CONFIG,
+                              "%s; its certificate was revoked, and an administrator can issue a "
+                              "new one with `raftfsctl cert add`",
+                              problem);
         if (o->conf[0] == '~')
             return errmsg_set(msg, -ERR_CONFIG, "%s; write the full path in place of ~", problem);
         if (o->conf[strcspn(o->conf, "=/")] == '=')

@@ -43,6 +43,11 @@ advises clint.conf mnt -- "clint.conf: No such file or directory; give"
 advises conf=client.conf mnt -- "put -o before"
 advises -o 'conf=~/client.conf' mnt -- "full path"
 
+say "the file of a revoked certificate is not replaced by one with more rights"
+: >guest.conf.revoked
+advises guest.conf mnt -- "its certificate was revoked"
+! grep client.conf .err || fail "it advises client.conf"
+
 say "options of other programs"
 advises -u mnt -- "fusermount3 -u DIR"
 advises -c client.conf mnt -- "raftfs CLIENT.CONF DIR"
