@@ -285,7 +285,8 @@ const struct ctl_command cmd_init = {
     "init", "create a new cluster",
     "DIR must be empty or not exist. Give --node nID=HOST:PORT once for each node, or --nodes N\n"
     "for a trial on this machine. --from STORE starts with the files of a private store.\n"
-    "With --ssh it also sets up and starts all machines; run it again after an interruption.",
+    "With --ssh it also sets up and starts all machines; run it again after an interruption.\n"
+    "With --from and --ssh, the default --timeout is 600 for each other machine.",
     CTL_OPTIONS(
         CTL_TEXTS("node", 'n', &given.nodes, "nID=HOST:PORT[,DIR...]",
                   "A node and its address; with directories, a node for each disk"),

@@ -661,7 +661,7 @@ static int run_address(struct ctl *ctl, char **args)
 
 const struct ctl_command cmd_node = {
     "node", "list, add, remove, replace or drain nodes",
-    "Run an interrupted command again to continue. The default --timeout is 60.",
+    "Run an interrupted command again to continue. The default --timeout is 60, or 10 for list.",
     CTL_OPTIONS(
         CTL_FLAG("learner", 0, &given.learner, "Do not wait, and leave the node a learner"),
         CTL_TEXT("zone", 0, &given.zone, "NAME", "The new node's zone"),
