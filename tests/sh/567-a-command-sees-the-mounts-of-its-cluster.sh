@@ -1,19 +1,23 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Tier: ci. Folders: mr/service mr/task
-# A confined command sees the mounts of its own cluster, and no others. It neither waits for a mount that hangs, nor
-# keeps one from ending.
+# A confined command sees the mounts of its own cluster, and no others. It waits for a late one that it names, but not
+# for one that hangs, and keeps none from ending.
 if [ "$(id -u)" = 0 ] && [ -z "${OWN_MOUNTS:-}" ] && unshare -m true 2>/dev/null; then
     OWN_MOUNTS=1 exec sh "$(dirname "$0")/../lib/own_mounts.sh" sh "$0"
 fi
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/confinement.sh"
 empty_dirs /opt /srv
-cluster_start 1
+echo "$T/cluster/client.conf /opt/second fuse.raftfs _netdev,x-systemd.automount" >fstab
+LIBMOUNT_FSTAB=$T/fstab cluster_start 1
 mount_for_jobs
 mkdir -p /opt/second /opt/part mnt/dir
 embedded_mount "$T/other" && echo text >other/in || fail "mount another store"
+submit_job early "cat /opt/second/in"
+wait_for 60 grep -q 'task waits job=early' n1.log || fail "the task does not wait: $(cat mnt/jobs/early/error)"
 cluster_mount /opt/second && mount --bind mnt/dir /opt/part || fail "mount again"
+job_ends early "done" || fail "early is not done: $(cat mnt/jobs/early/error)"
 chmod 777 mnt/dir
 job_prints "r - w w" mounts "$(rights_at "$T/mnt/in" "$T/other/in" /opt/second/dir /opt/part)"
 umount /opt/part || fail "unmount the part"
@@ -41,6 +45,6 @@ job_prints r earlier "$(rights_at "$T/earlier/in")"
 second=$(mount_pid "$T/earlier") && unmount "$T/earlier" && wait_for 10 has_ended || fail "unmount"
 embedded_mount "$T/other" || fail "mount the other store again"
 stopped=$(server_pid "$T/other") && kill_at_end "$stopped" && kill -STOP "$stopped" || fail "no raftfs"
-job_prints "" later "grep -o $T/other /proc/mounts; true"
+job_prints "" later "grep -o $T/othe[r] /proc/mounts; true"
 kill -CONT "$stopped"
 unmount "$T/other" && unmount "$T/mnt" || fail "unmount"

@@ -12,6 +12,7 @@
 #include "cluster/base/clock.h"
 #include "cluster/base/fd.h"
 #include "mr/service/worker/ask.h"
+#include "mr/service/worker/late_mounts.h"
 
 #define MOUNTINFO "/proc/self/mountinfo"
 #define ANSWER_MS 5000
@@ -23,7 +24,7 @@ struct raftfs {
     dev_t device;
     GPtrArray *paths;
     const char *top; /* the one that shows its top directory, or NULL */
-    bool is_ours, is_silent;
+    bool is_known, is_ours, is_silent;
     uint64_t due_ms;           /* when to ask it; UINT64_MAX: it has answered */
     struct question *question; /* whose process has not ended; or NULL */
     bool is_awaited;
@@ -34,6 +35,7 @@ struct cluster_mounts {
     char *heading; /* of the answers of our mounts; or NULL */
     int changes;   /* the open mount table; -1 before it is read */
     GPtrArray *all;
+    struct late_mounts *late;
 };
 
 static void forget_question(struct raftfs *r)
@@ -58,12 +60,14 @@ struct cluster_mounts *cluster_mounts_create(uint64_t cluster)
     m->heading = cluster ? g_strdup_printf("cluster %016" PRIx64, cluster) : NULL;
     m->changes = -1;
     m->all = g_ptr_array_new_with_free_func(free_raftfs);
+    m->late = late_mounts_create();
     return m;
 }
 
 void cluster_mounts_destroy(struct cluster_mounts *m)
 {
     g_ptr_array_unref(m->all);
+    late_mounts_destroy(m->late);
     close_fd(&m->changes);
     g_free(m->heading);
     pthread_mutex_destroy(&m->lock);
@@ -112,7 +116,8 @@ static void take_table(struct cluster_mounts *m, struct libmnt_table *table,
 {
     for (guint i = 0; i < m->all->len; i++) {
         struct raftfs *r = m->all->pdata[i];
-        r->is_ours = r->is_ours && keeps_a_place(r, table, iter);
+        r->is_known = r->is_known && keeps_a_place(r, table, iter);
+        r->is_ours = r->is_ours && r->is_known;
         g_ptr_array_set_size(r->paths, 0);
         r->top = NULL;
         r->due_ms = 0;
@@ -129,6 +134,7 @@ static void take_table(struct cluster_mounts *m, struct libmnt_table *table,
     for (guint i = m->all->len; i-- > 0;)
         if (!((struct raftfs *)m->all->pdata[i])->paths->len)
             g_ptr_array_remove_index(m->all, i);
+    late_mounts_take_table(m->late, table);
 }
 
 static void follow_table(struct cluster_mounts *m)
@@ -167,26 +173,53 @@ static void await_answer(struct raftfs *r, const char *heading, uint64_t began)
     const int rc = ask_wait(r->question, began + (r->is_silent ? AGAIN_MS : ANSWER_MS));
     if (rc == 0)
         r->is_ours = g_str_has_prefix(r->question->text.text, heading);
+    r->is_known |= rc == 0;
     r->due_ms = rc == 0 ? UINT64_MAX : clock_mono_ms() + PAUSE_MS;
     r->is_silent = rc == -ERR_TIMEOUT;
     r->is_awaited = false;
 }
 
-void cluster_mounts_list(struct cluster_mounts *m, struct fork_server *server, GPtrArray *paths)
+/* A mount that is waited for gets the whole time for its next answer, since the machine may only be busy. */
+static const char *find_late(struct cluster_mounts *m, const char *commands)
+{
+    const uint64_t now = clock_mono_ms();
+    const char *late = late_mounts_find_missing(m->late, commands, now);
+    for (guint i = 0; i < m->all->len; i++) {
+        struct raftfs *r = m->all->pdata[i];
+        for (guint k = 0; r->top && k < r->paths->len; k++) {
+            const char *path = r->paths->pdata[k];
+            if (r->is_known) {
+                late_mounts_forget(m->late, path);
+            } else if (late_mounts_awaits_answer(m->late, path, commands, now)) {
+                r->is_silent = false;
+                late = path;
+            }
+        }
+    }
+    return late;
+}
+
+char *cluster_mounts_list(struct cluster_mounts *m, struct fork_server *server,
+                          const char *commands, GPtrArray *paths)
 {
     if (!m->heading)
-        return;
+        return NULL;
     pthread_mutex_lock(&m->lock);
     follow_table(m);
-    const uint64_t now = clock_mono_ms();
     for (guint i = 0; i < m->all->len; i++)
-        begin_question(m->all->pdata[i], server, now);
+        begin_question(m->all->pdata[i], server, clock_mono_ms());
+    const uint64_t began = clock_mono_ms();
     for (guint i = 0; i < m->all->len; i++) {
         struct raftfs *r = m->all->pdata[i];
         if (r->is_awaited)
-            await_answer(r, m->heading, now);
+            await_answer(r, m->heading, began);
+    }
+    char *late = g_strdup(find_late(m, commands));
+    for (guint i = 0; i < m->all->len && !late; i++) {
+        const struct raftfs *r = m->all->pdata[i];
         for (guint k = 0; r->is_ours && k < r->paths->len; k++)
             g_ptr_array_add(paths, g_strdup(r->paths->pdata[k]));
     }
     pthread_mutex_unlock(&m->lock);
+    return late;
 }

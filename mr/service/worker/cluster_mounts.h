@@ -15,5 +15,7 @@ struct cluster_mounts;
 /* With the cluster 0, it finds none. */
 struct cluster_mounts *cluster_mounts_create(uint64_t cluster);
 void cluster_mounts_destroy(struct cluster_mounts *m);
-/* Adds their paths, for g_free. It waits some seconds at most. */
-void cluster_mounts_list(struct cluster_mounts *m, struct fork_server *server, GPtrArray *paths);
+/* Adds their paths, for g_free, and returns NULL. It waits some seconds at most. If `commands` should wait longer for a
+ * mount (late_mounts.h), it adds none, and returns that path; g_free. */
+char *cluster_mounts_list(struct cluster_mounts *m, struct fork_server *server,
+                          const char *commands, GPtrArray *paths);

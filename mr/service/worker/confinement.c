@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mr/service/worker/confinement.h"
 
+#include <poll.h>
 #include <string.h>
 #include "mr/service/worker/attempt_impl.h"
 #include "mr/service/worker/confiner.h"
 #include "mr/service/worker/named_paths.h"
+
+#define MOUNT_PAUSE_MS 100
 
 struct attempt_confinement {
     struct job_access access;
@@ -49,6 +52,35 @@ static int make_tmp(struct attempt *a)
     return no < 0 ? errmsg_set(&a->msg, -ERR_IO, "directory for /tmp: %s", strerror(-no)) : 0;
 }
 
+/* Its commands and `env`; g_free. */
+static char *text_with_paths(const struct attempt *a)
+{
+    const struct spec *s = a->spec;
+    const char *command = a->kind == TASK_MAP ? s->map.text : s->reduce.text;
+    GString *text = g_string_new(command);
+    if (s->combiner)
+        g_string_append_printf(text, "\n%s", s->combiner);
+    for (guint i = 0; i < s->env->len; i++)
+        g_string_append_printf(text, "\n%s", (const char *)s->env->pdata[i]);
+    return g_string_free(text, FALSE);
+}
+
+static int show_mounts(struct attempt *a, GPtrArray *paths)
+{
+    g_autofree char *text = text_with_paths(a);
+    for (unsigned round = 0; !attempt_stopped(a); round++) {
+        g_autofree char *late =
+            cluster_mounts_list(a->s->confiner->mounts, a->fork_server, text, paths);
+        if (!late)
+            return 0;
+        if (round == 0)
+            service_log(a->s, LOG_INFO, "task waits job=%s reason=\"%s is not ready\"", a->job,
+                        late);
+        poll(&(struct pollfd){a->cancel.fd, POLLIN, 0}, 1, MOUNT_PAUSE_MS);
+    }
+    return -ERR_CANCELED;
+}
+
 static int prepare(struct attempt *a, struct attempt_confinement *c)
 {
     struct confiner *confiner = a->s->confiner;
@@ -60,9 +92,7 @@ static int prepare(struct attempt *a, struct attempt_confinement *c)
     if (rc == 0 && !c->access.network)
         rc = job_networks_get(confiner->networks, a->fork_server, a->job, &a->rec, &c->network,
                               &a->msg);
-    if (rc == 0)
-        cluster_mounts_list(confiner->mounts, a->fork_server, c->paths.writable);
-    return rc;
+    return rc < 0 ? rc : show_mounts(a, c->paths.writable);
 }
 
 int attempt_confine(struct attempt *a)
@@ -79,8 +109,9 @@ int attempt_confine(struct attempt *a)
     c->access = access;
     shown_paths_init(&c->paths, &a->s->o, &access, a->who.reads.uid);
     const int rc = prepare(a, c);
-    attempt_touch(a);                      /* The command is not to blame for a slow mount. */
-    if (rc == 0 || rc == -ERR_UNREACHABLE) /* nor for the end of the fork server */
+    /* The command is not to blame for a slow mount, nor for the end of the fork server. */
+    attempt_touch(a);
+    if (rc == 0 || rc == -ERR_UNREACHABLE || rc == -ERR_CANCELED)
         return rc;
     return attempt_failed(a, -ERR_FAILED, "%s", a->msg.text);
 }

@@ -41,7 +41,7 @@ foreach path : [
     'task/builtin/builtins', 'task/process/native',
     'jobs/job_limit', 'jobs/messages', 'jobs/overview', 'jobs/own_group', 'jobs/prune', 'jobs/submit',
     'service/drained', 'service/engine', 'service/headers', 'service/job', 'service/rights', 'service/service',
-    'service/private_input', 'service/read_once',
+    'service/private_input', 'service/read_once', 'service/worker/late_mounts',
     'service/feed_files', 'service/saved_text', 'service/left_out', 'service/stop', 'service/table_rows', 'service/whole_results',
     'service/coord/after', 'service/coord/assign', 'service/coord/begin', 'service/coord/coord',
     'service/coord/destination', 'service/coord/incremental', 'service/coord/incremental_plan',
