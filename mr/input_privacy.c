@@ -7,6 +7,11 @@
 #include "mr/job_acl.h"
 #include "mr/location.h"
 
+/* What comes before an ending, if it is no mount point: a directory of the system, or a part of a list. */
+#define NO_MOUNT_POINT                                                                             \
+    "^/(usr(/local|/share)?|var(/lib)?|etc|dev|run)$|"                                             \
+    "^((/usr)?/(s?bin|lib(32|64|exec)?|include)|/proc|/sys)(/|$)|:(/|$)"
+
 void input_privacy_finish(struct input_privacy *p)
 {
     if (p->acls)
@@ -59,6 +64,17 @@ struct glob_observer input_privacy_observer(struct input_privacy *p)
     return (struct glob_observer){needs, p};
 }
 
+/* A path with a colon may be a list, such as PATH. */
+static void add_members(GPtrArray *paths)
+{
+    for (guint i = 0, n = paths->len; i < n; i++) {
+        g_auto(GStrv) members = g_strsplit(paths->pdata[i], ":", 0);
+        for (char **member = members; *member && members[1]; member++)
+            if (**member == '/')
+                g_ptr_array_add(paths, g_strdup(*member));
+    }
+}
+
 GPtrArray *input_privacy_paths(const struct spec *s)
 {
     const char *const commands[] = {s->map.text, s->reduce.text, s->combiner};
@@ -73,6 +89,7 @@ GPtrArray *input_privacy_paths(const struct spec *s)
         g_ptr_array_extend_and_steal(paths, spec_command_paths(s->env->pdata[i]));
         g_ptr_array_extend_and_steal(paths, spec_command_paths(word));
     }
+    add_members(paths);
     return paths;
 }
 
@@ -113,8 +130,13 @@ static char *fixed_part(const char *path)
 static bool add_endings(struct input_privacy *p, const struct volume_caller *who, const char *path)
 {
     const char *ending = path;
-    while (ending && !p->error && !add_path(p, who, ending, ending != path))
-        ending = strchr(ending + 1, '/');
+    for (; ending && !p->error && !p->closed; ending = strchr(ending + 1, '/')) {
+        g_autofree char *before = g_strndup(path, (gsize)(ending - path));
+        if (g_regex_match_simple(NO_MOUNT_POINT, before, G_REGEX_RAW, 0))
+            (void)add_path(p, who, ending, false); /* What is closed itself still counts. */
+        else if (add_path(p, who, ending, ending != path))
+            break;
+    }
     return ending && ending[1];
 }
 

@@ -31,6 +31,6 @@ struct glob_observer input_privacy_observer(struct input_privacy *p);
 /* What a stage reads besides its input: side inputs, and what its commands and `env` name. Of char *; g_ptr_array_unref. */
 GPtrArray *input_privacy_paths(const struct spec *s);
 /* Judges those. A command may name a file through a mount, so a path means its longest ending that `who` can read.
- * A directory that is named so counts as closed. */
+ * A directory that is named so counts as closed, unless the mount point would be a directory of the system. */
 void input_privacy_add_paths(struct input_privacy *p, const struct volume_caller *who,
                              const GPtrArray *paths);

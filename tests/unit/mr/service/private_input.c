@@ -181,6 +181,29 @@ TEST(a_command_may_read_anything_in_a_directory_that_it_names_through_a_mount)
     rig_end(&g);
 }
 
+TEST(a_directory_of_the_system_is_not_taken_for_one_of_the_cluster)
+{
+    struct rig g;
+    begin(&g);
+    rig_mkdir(&g, "/bin");
+    rig_mkdir(&g, "/tmp");
+    assert_false(runs_in_private(&g, "input: /in\nmap: sort -T /var/tmp\n"));
+    assert_false(runs_in_private(
+        &g, "input: /in\nenv: PATH=/usr/local/bin:/usr/lib/go/bin:/usr/bin:/bin\nmap: cat\n"));
+    assert_true(runs_in_private(&g, "input: /in\nmap: echo /var/lib/kv/bin\n"));
+    assert_true(runs_in_private(&g, "input: /in\nmap: echo /usr/local/home/notes\n"));
+    rig_end(&g);
+}
+
+TEST(each_path_of_a_list_counts)
+{
+    struct rig g;
+    begin(&g);
+    assert_true(runs_in_private(&g, "input: /in\nenv: F=/mnt/kv/home/notes:/none\nmap: cat\n"));
+    assert_true(runs_in_private(&g, "input: /in\nenv: F=/none:/mnt/kv/in\nmap: cat\n"));
+    rig_end(&g);
+}
+
 TEST(a_job_that_reads_a_private_result_is_private_before_it_starts)
 {
     struct rig g;
@@ -276,6 +299,8 @@ T_MAIN(T(a_job_is_private_if_some_user_cannot_read_an_input_or_reach_it),
        T(side_inputs_of_any_stage_count_and_so_do_files_that_a_command_names),
        T(a_path_in_env_counts),
        T(a_command_may_read_anything_in_a_directory_that_it_names_through_a_mount),
+       T(a_directory_of_the_system_is_not_taken_for_one_of_the_cluster),
+       T(each_path_of_a_list_counts),
        T(a_job_that_reads_a_private_result_is_private_before_it_starts),
        T(the_error_of_a_later_listing_is_private_if_it_names_a_private_file),
        T(an_update_closes_the_job_but_not_its_output_or_for_those_whom_its_acl_names),
