@@ -11,9 +11,12 @@
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
+#include "cluster/base/parallel.h"
 #include "fs/path.h"
 #include "mr/glob.h"
 #include "mr/local/pin.h"
+
+#define PIN_THREADS 32 /* they mostly wait for the cluster */
 
 struct volume {
     GPtrArray *paths; /* of char *: FS_ROOT is the first */
@@ -121,21 +124,39 @@ int volume_getattr(struct volume *v, fs_ino ino, struct volume_attr *ret)
     return 0;
 }
 
+struct pinning {
+    const struct volume *v;
+    GArray *files;
+    struct local_pin **pins; /* for each of them; or NULL */
+};
+
 /* A file that cannot be read now gets its error from the task. */
+static int pin_file(void *pinning, size_t i)
+{
+    struct pinning *p = pinning;
+    struct glob_file *f = &g_array_index(p->files, struct glob_file, i);
+    const char *path = local_volume_path(p->v, f->ino);
+    struct local_pin pin;
+    struct stat st;
+    if (stat(path, &st) < 0 || !st.st_size)
+        return 0;
+    const struct volume_attr now = attr_of(&st, f->ino);
+    if (!local_pin_take(path, &now, p->files->len, &pin))
+        return 0;
+    f->size = now.size;
+    f->data_version = now.data_version;
+    p->pins[i] = g_memdup2(&pin, sizeof pin);
+    return 0;
+}
+
 void local_volume_pin(struct volume *v, GArray *files)
 {
-    for (guint i = 0; i < files->len; i++) {
-        struct glob_file *f = &g_array_index(files, struct glob_file, i);
-        struct volume_attr now = {0};
-        struct local_pin pin;
-        if (volume_getattr(v, f->ino, &now) < 0 || !now.size ||
-            !local_pin_take(local_volume_path(v, f->ino), &now, files->len, &pin))
-            continue;
-        f->size = now.size;
-        f->data_version = now.data_version;
-        struct local_pin *kept = g_memdup2(&pin, sizeof pin);
-        g_hash_table_replace(v->pins, &kept->attr.ino, kept);
-    }
+    struct pinning p = {v, files, g_new0(struct local_pin *, files->len)};
+    (void)!parallel_run(files->len, PIN_THREADS, pin_file, &p);
+    for (guint i = 0; i < files->len; i++)
+        if (p.pins[i])
+            g_hash_table_replace(v->pins, &p.pins[i]->attr.ino, p.pins[i]);
+    g_free(p.pins);
 }
 
 int volume_resolve(struct volume *v, const struct volume_caller *who UNUSED, const char *path,
