@@ -256,9 +256,25 @@ struct block_writer {
     struct pipeline q;
     struct content content;
     struct block_count *count;
+    GArray *written;
     struct write_window *window;
     uint64_t in_flight; /* bytes; meaningless after an error */
 };
+
+/* t has written blocks of one shard. If write-back has only logged it, they get a version that no key has. */
+static int note_written(const struct txn *t, GArray *written)
+{
+    for (uint32_t i = 0; i < t->m.n_writes; i++) {
+        struct found f = {.version = UINT64_MAX};
+        if (t->reply.n_versions == 1)
+            f.version = t->m.writes[i].op == KV_DELETE ? 0 : t->reply.versions[0].version;
+        const int rc = key_parse_block(t->m.writes[i].key, &f.block);
+        if (rc)
+            return rc;
+        g_array_append_val(written, f);
+    }
+    return 0;
+}
 
 static int take_stored(void *arg, struct piece *piece)
 {
@@ -266,13 +282,14 @@ static int take_stored(void *arg, struct piece *piece)
     w->count->delta += block_count_holes(&piece->t, 0);
     w->in_flight -= piece->n;
     write_window_stored(w->window, piece->n, piece->in_flight, piece->sent_ns);
-    return 0;
+    return w->written ? note_written(&piece->t, w->written) : 0;
 }
 
-struct block_writer *block_writer_create(struct volume *v, struct content c, struct block_count *y)
+struct block_writer *block_writer_create(struct volume *v, struct content c, struct block_count *y,
+                                         GArray *written)
 {
     struct block_writer *w = g_new(struct block_writer, 1);
-    *w = (struct block_writer){pipeline_of(v, PIPELINE_MAX, take_stored, w), c, y,
+    *w = (struct block_writer){pipeline_of(v, PIPELINE_MAX, take_stored, w), c, y, written,
                                v->data->write_window};
     write_window_enter(w->window);
     return w;
@@ -319,6 +336,20 @@ void block_writer_destroy(struct block_writer *w)
     (void)pipeline_end(&w->q, false, 0);
     write_window_leave(w->window);
     g_free(w);
+}
+
+bool blocks_are_unchanged(struct volume *v, struct content c, const GArray *written)
+{
+    const struct found *f = (const void *)written->data;
+    for (unsigned i = 0; i < written->len;) { /* a read cannot span groups */
+        struct txn t CLEANUP(txn_finish) = {.leased = true};
+        const uint64_t end = schema_stripe_end(f[i].block);
+        for (; i < written->len && f[i].block < end; i++)
+            txn_version(&t, KEY(schema_block_key(c, f[i].block, v->shards)), f[i].version);
+        if (volume_run(v, &t))
+            return false;
+    }
+    return true;
 }
 
 int scan_blocks(struct volume *v, fs_ino content_id, const struct block_range *r, uint64_t *from,

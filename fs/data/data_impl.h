@@ -161,9 +161,10 @@ NODISCARD int data_read(struct volume *v, struct content c, void *p, size_t n, u
  * damaged. Returns its index. */
 unsigned txn_block_size(struct txn *t, struct bytes key);
 /* Writes blocks, several requests at a time. It belongs to one thread, and its waits cannot be interrupted. The holes
- * that it fills are added to *y. */
+ * that it fills are added to *y. Unless `written` is NULL, it appends a struct found for each extent that it stores. */
 struct block_count;
-struct block_writer *block_writer_create(struct volume *v, struct content c, struct block_count *y);
+struct block_writer *block_writer_create(struct volume *v, struct content c, struct block_count *y,
+                                         GArray *written);
 /* Sends b's extents from `first` on that lie outside the inode's shard, and counts them in *y. They must stay until they
  * are stored. 0: those of all earlier calls are stored. */
 NODISCARD int block_writer_send(struct block_writer *w, const struct buffer *b, unsigned first,
@@ -171,6 +172,8 @@ NODISCARD int block_writer_send(struct block_writer *w, const struct buffer *b, 
 bool block_writer_is_busy(const struct block_writer *w);
 NODISCARD int block_writer_wait(struct block_writer *w); /* for the oldest request of a busy one */
 void block_writer_destroy(struct block_writer *w); /* waits for all, and ignores their results */
+/* Whether it is certain that nobody has changed the blocks in `written`, at most TXN_COMPARES_MAX, since then. */
+bool blocks_are_unchanged(struct volume *v, struct content c, const GArray *written);
 /* Makes the blocks of each struct block_range a copy of those under `source`, as they are in `snapshot` (0: now).
  * It uses the ranges up. *blocks grows by the number of blocks in them. */
 NODISCARD int data_clone(struct volume *v, fs_ino content_id, fs_ino source, uint64_t snapshot,

@@ -11,8 +11,10 @@
  * repeated. Otherwise all is done again: blocks are written by extents and hold the same bytes again.
  *
  * Blocks that two mounts send for the same range at once may mix. So a *record*, a buffer that only overwrites and could
- * be one transaction, compares the data version, too. If another mount has changed the file meanwhile, the record is sent
- * again as one transaction. That compares neither version nor size, so a slow mount sends it twice at most.
+ * be one transaction, is checked if its last transaction finds that another mount has changed the file meanwhile. If one
+ * of its own blocks has changed, it is sent again as one transaction. The check must follow the commit: a rival that
+ * writes after the check then finds the new data version, and checks in turn. A record compares neither version nor size,
+ * so a slow mount sends it twice at most.
  *
  * A file that grows without a pause has the blocks of its next buffer sent while those of the last
  * are still under way, or network and disks would idle between the two. Each buffer keeps its own
@@ -29,8 +31,9 @@
 #define HEAD_EXTENTS    32
 #define RECORD_BYTES    MIB(1)
 #define RECORD_EXTENTS  32
+static_assert(RECORD_EXTENTS <= TXN_COMPARES_MAX, "for blocks_are_unchanged");
 
-/* For so long after a record has met another mount's change, the file's records are one transaction from the start. */
+/* For so long after another mount has changed a record's blocks, the file's records are one transaction from the start. */
 #define RACED_NS UINT64_C(10000000000)
 /* If there is no room for that transaction, the blocks are sent until none has met a change, but only so often. */
 #define RECORD_TRIES 8
@@ -290,11 +293,11 @@ static int overlap(struct vnode *vn, struct inode *n, struct block_writer *w, un
 
 /* A flush of `flushing`, up to its last transaction. */
 struct attempt {
-    bool one;         /* that transaction takes all blocks along */
-    bool overlaps;    /* the next buffer may be taken meanwhile */
-    enum guard guard; /* other than GUARD_SIZE for a record */
-    bool lacks_room;  /* for a record as one transaction */
-    int64_t filled; /* count.delta of the blocks that were sent before, and are to be sent again */
+    bool one;                 /* that transaction takes all blocks along */
+    bool overlaps;            /* the next buffer may be taken meanwhile */
+    bool record;              /* it must not mix with another mount's write */
+    bool lacks_room;          /* for a record as one transaction */
+    GArray *written;          /* struct found: the blocks of a record that were sent */
     struct inode cleaned;     /* for clean_tail_once */
     struct inode basis;       /* under which all before that transaction was done; or zeroed */
     struct block_count count; /* of the blocks that were sent */
@@ -306,7 +309,8 @@ struct attempt {
 static int write_blocks(struct vnode *vn, struct inode *n, struct attempt *a)
 {
     struct block_count *y = &a->count;
-    struct block_writer *w = block_writer_create(vn->v, inode_content(n), y);
+    struct block_writer *w =
+        block_writer_create(vn->v, inode_content(n), y, a->record ? a->written : NULL);
     int rc = block_writer_send(w, &vn->flushing, 0, y);
     while (rc == 0 && block_writer_is_busy(w)) {
         const unsigned sent = buffer_count(&vn->flushing);
@@ -327,7 +331,7 @@ static int prepare(struct vnode *vn, struct inode *n, struct attempt *a)
     a->began_ns = clock_mono_ns();
     int rc = clean_tail_once(vn->v, n, end, &vn->flushing, &a->cleaned);
     block_count_begin(&a->count, vn->v, n);
-    a->count.delta = a->filled;
+    g_array_set_size(a->written, 0);
     if (rc == 0 && !a->one && end > FS_INODE_STRIPE) {
         rc = raise_hi(vn, n, end);
         if (rc == 0)
@@ -340,11 +344,10 @@ static int prepare(struct vnode *vn, struct inode *n, struct attempt *a)
 static int commit(struct vnode *vn, struct inode *n, const struct attempt *a)
 {
     struct block_count y = a->count; /* a copy, or a repetition would count its own blocks twice */
-    if (a->one) {
+    if (a->one)
         block_count_begin(&y, vn->v, n);
-        y.delta = a->filled;
-    }
-    return finish_flush(vn, n, &vn->flushing, a->one ? UINT64_MAX : FS_INODE_STRIPE, a->guard, &y);
+    return finish_flush(vn, n, &vn->flushing, a->one ? UINT64_MAX : FS_INODE_STRIPE,
+                        a->record ? GUARD_TRUNCATION : GUARD_SIZE, &y);
 }
 
 /* --- a buffer --------------------------------------------------------------------------------- */
@@ -371,7 +374,7 @@ static int look_again(struct vnode *vn, const struct attempt *a, unsigned tries,
     struct content before = inode_content(n);
     int rc = volume_backoff(tries);
     if (rc == 0)
-        rc = a->guard == GUARD_SIZE ? vnode_refresh_in_turn(vn, n) : vnode_refresh(vn, n);
+        rc = a->record ? vnode_refresh(vn, n) : vnode_refresh_in_turn(vn, n);
     if (rc == 0 && inode_content_id(n) != before.id)
         rollback_delete_strays(vn->v, before, n, buffer_at(b, 0)->off, buffer_end(b));
     return rc;
@@ -407,28 +410,17 @@ static int await_rival(struct vnode *vn, const struct buffer *b, struct attempt 
 static void plan_record(const struct vnode *vn, const struct inode *n, unsigned tries,
                         struct attempt *a)
 {
-    a->guard = GUARD_SIZE;
-    if (a->one || !is_record(n, &vn->flushing))
-        return;
-    a->one = !a->lacks_room && clock_mono_ns() < vn->raced_until_ns;
-    if (a->one)
-        a->guard = GUARD_TRUNCATION;
-    else if (!a->lacks_room || tries < RECORD_TRIES)
-        a->guard = GUARD_DATA;
+    const bool is_repeated = a->record;
+    a->record = !a->one && is_record(n, &vn->flushing) && (!a->lacks_room || tries < RECORD_TRIES);
+    if (a->record && !a->lacks_room)
+        a->one = is_repeated || clock_mono_ns() < vn->raced_until_ns;
 }
 
-/* Whether all before the last transaction stands, now that the file is n. If not, the attempt begins again. */
-static bool may_commit(struct vnode *vn, const struct inode *n, struct attempt *a)
+/* After the last transaction, which has left the state n. */
+static bool may_be_mixed(struct volume *v, const struct inode *n, const struct attempt *a)
 {
-    const bool stands = is_undisturbed(&a->basis, n, buffer_end(&vn->flushing));
-    const bool has_raced =
-        a->guard == GUARD_DATA && (!a->basis.ino || n->data_version != a->basis.data_version);
-    if (has_raced)
-        vn->raced_until_ns = clock_mono_ns() + RACED_NS;
-    if (stands && !has_raced && !(a->lacks_room && a->guard == GUARD_TRUNCATION))
-        return true;
-    a->filled = stands ? a->count.delta : 0;
-    return false;
+    return a->record && n->data_version != a->basis.data_version + 1 &&
+           !blocks_are_unchanged(v, inode_content(n), a->written);
 }
 
 static int store_buffer(struct vnode *vn, const struct buffer *b, bool complete)
@@ -437,9 +429,10 @@ static int store_buffer(struct vnode *vn, const struct buffer *b, bool complete)
     bool one;
     int rc = first_state(vn, b, &n, &one);
     uint64_t version_before = rc ? 0 : n.data_version, began_ns = clock_mono_ns();
-    struct attempt a = {0};
+    g_autoptr(GArray) written = g_array_new(FALSE, FALSE, sizeof(struct found));
+    struct attempt a = {.written = written};
     for (unsigned tries = 0; rc == 0; tries++) {
-        if (!may_commit(vn, &n, &a)) {
+        if (!is_undisturbed(&a.basis, &n, buffer_end(b))) {
             if (complete)
                 choose_place(vn->v, &n, b);
             a.one = (tries == 0 && one) || fits_one(vn->v, &n, b);
@@ -450,9 +443,15 @@ static int store_buffer(struct vnode *vn, const struct buffer *b, bool complete)
         }
         if (rc == 0)
             rc = commit(vn, &n, &a);
-        if (rc == -ENOSPC &&
-            a.guard == GUARD_TRUNCATION) { /* a full node lends less room to a large transaction */
+        if (rc == 0 && may_be_mixed(vn->v, &n, &a)) {
+            vn->raced_until_ns = clock_mono_ns() + RACED_NS;
+            a.basis = (struct inode){0};
+            rc = 1;
+        }
+        /* A full node lends less room to a large transaction. */
+        if (rc == -ENOSPC && a.record && a.one) {
             a.lacks_room = true;
+            a.basis = (struct inode){0};
             rc = 1;
         }
         if (rc == -ENOSPC && volume_space_expected(vn->v, began_ns))

@@ -10,6 +10,7 @@ static struct world {
     struct pair p;
     struct volume_file *theirs; /* the second mount's */
     uint64_t off;               /* of the record */
+    char byte;                  /* that the first mount fills it with */
     /* The second mount makes a change before each of the first one's writes from `first` to `last`. */
     void (*change)(void);
     pthread_t writer;
@@ -18,7 +19,7 @@ static struct world {
 
 static void begin(uint64_t off)
 {
-    w = (struct world){.p = patient_pair(), .off = off, .writer = pthread_self()};
+    w = (struct world){.p = patient_pair(), .off = off, .byte = MINE, .writer = pthread_self()};
     w.p.a.v->core->space_wait_ns = w.p.b.v->core->space_wait_ns = 0;
     w.p.ino = saved_large(&w.p.b, OLD_SIZE, 'o');
     w.theirs = open_file(w.p.b.v, w.p.ino, O_RDWR);
@@ -49,7 +50,7 @@ static unsigned flush_against(void (*change)(void), unsigned first, unsigned las
     w.first = first;
     w.last = last;
     w.writes = 0;
-    put_many(w.p.f, MINE, RECORD, w.off);
+    put_many(w.p.f, w.byte, RECORD, w.off);
     fake_before_write_by(w.p.a.client, w.writer, before_write, NULL);
     T_OK(volume_fsync(w.p.f));
     fake_before_write(w.p.a.client, 0, NULL, NULL);
@@ -75,6 +76,12 @@ static void append(void)
     struct volume_file *f = open_file(w.p.b.v, w.p.ino, O_WRONLY | O_APPEND | O_DSYNC);
     put(f, "line", 0);
     volume_file_close(f);
+}
+
+static void write_other_range(void)
+{
+    put_many(w.theirs, 'r', KIB(512), KIB(256));
+    T_OK(volume_fsync(w.theirs));
 }
 
 TEST(two_writes_of_one_record_do_not_mix_at_any_step)
@@ -111,16 +118,75 @@ TEST(a_lone_writer_reads_once_and_sends_its_blocks_once_in_parallel)
     end();
 }
 
-TEST(a_record_is_sent_twice_and_the_next_one_once_however_often_the_file_changes_or_grows)
+static void write_same_record_and_append(void)
 {
-    void (*const changes[])(void) = {write_same_record, append};
+    write_same_record();
+    append();
+}
+
+TEST(a_record_is_sent_twice_and_the_next_one_once_however_often_others_write_it_and_the_file_grows)
+{
     const unsigned alone = writes_alone(MIB(1));
-    for (size_t i = 0; i < ARRAY_LEN(changes); i++) {
-        begin(MIB(1));
-        assert_int_equal(flush_against(changes[i], 1, 50), alone + 1);
-        w.p.f->vn->raced_until_ns *= 2; /* however slow this test is */
-        assert_int_equal(flush_against(changes[i], 1, 50), 1);
-        assert_int_equal(fake_turns(w.p.a.client).asked, 0);
+    begin(MIB(1));
+    assert_int_equal(flush_against(write_same_record_and_append, 1, 50), alone + 1);
+    w.p.f->vn->raced_until_ns *= 2; /* however slow this test is */
+    assert_int_equal(flush_against(write_same_record_and_append, 1, 50), 1);
+    assert_int_equal(fake_turns(w.p.a.client).asked, 0);
+    end();
+}
+
+TEST(a_record_is_sent_once_in_parallel_while_others_change_other_parts_of_the_file)
+{
+    void (*const changes[])(void) = {write_other_range, append};
+    const unsigned alone = writes_alone(MIB(1));
+    begin(MIB(1));
+    for (size_t i = 0; i < ARRAY_LEN(changes); i++)
+        assert_int_equal(flush_against(changes[i], 1, 50), alone);
+    assert_int_equal(fake_turns(w.p.a.client).asked, 0);
+    end();
+}
+
+TEST(so_is_one_that_makes_holes)
+{
+    const unsigned alone = writes_alone(MIB(1));
+    begin(MIB(1));
+    w.byte = 0;
+    assert_int_equal(flush_against(write_other_range, 1, 50), alone);
+    end();
+}
+
+/* Makes the file reach into a second stripe. The record then lies in both. */
+static void begin_across_stripes(void)
+{
+    begin(FS_STRIPE - RECORD / 2);
+    put_many(w.theirs, 'o', RECORD, w.off);
+    T_OK(volume_fsync(w.theirs));
+    put_many(w.p.f, 'o', RECORD, w.off);
+    T_OK(volume_fsync(w.p.f));
+}
+
+TEST(so_is_one_in_two_shards)
+{
+    begin_across_stripes();
+    const unsigned alone = flush_against(NULL, 0, 0);
+    assert_int_equal(flush_against(write_other_range, 1, 50), alone);
+    end();
+}
+
+static void write_end_of_record(void)
+{
+    put_many(w.theirs, 'r', FS_BLOCK, w.off + RECORD - FS_BLOCK);
+    T_OK(volume_fsync(w.theirs));
+}
+
+TEST(a_change_of_its_last_block_before_the_commit_is_noticed_even_where_it_has_made_a_hole)
+{
+    const char bytes[] = {MINE, 0};
+    for (size_t i = 0; i < ARRAY_LEN(bytes); i++) {
+        begin_across_stripes();
+        w.byte = bytes[i];
+        const unsigned alone = flush_against(NULL, 0, 0);
+        flush_against(write_end_of_record, alone, alone);
         end();
     }
 }
