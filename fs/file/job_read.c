@@ -4,7 +4,8 @@
  *
  * Large files are read directly from the node in this process. Only that node's single thread can
  * look up an inode or lend blocks, and a reader has to wait for it. So the inode is read once, and
- * one loan covers a whole stripe.
+ * one loan covers a whole stripe. A loan shows the blocks as they were when it was made, so one later look at the inode
+ * confirms all its holes.
  */
 #include "cluster/base/local_read.h"
 #include "fs/file/file.h"
@@ -12,9 +13,10 @@
 struct pinned {
     struct content content;
     uint64_t size;
-    struct loan *loan; /* NULL: it was refused */
-    uint64_t at, end;  /* the last block read; the first block beyond the loan */
-    bool met_hole;     /* in the present read */
+    struct loan *loan;    /* NULL: it was refused */
+    uint64_t at, end;     /* the last block read; the first block beyond the loan */
+    bool met_hole;        /* in the present read, and it is not confirmed */
+    bool holes_confirmed; /* those of the loan */
 };
 
 static int pinned_create(struct vnode *vn, struct pinned **ret)
@@ -44,6 +46,7 @@ static void borrow(struct volume *v, struct pinned *p, uint64_t block)
                  &lo, &hi);
     v->near->end(p->loan);
     p->loan = v->near->borrow(v->near, key_view(&lo), key_view(&hi));
+    p->holes_confirmed = false;
 }
 
 /* Reads n bytes within one block. False: the node cannot serve them. */
@@ -62,7 +65,7 @@ static bool read_block(struct volume *v, struct pinned *p, uint8_t *to, size_t n
     }
     if (err == 0 && read.got < n) {
         memset(to + read.got, 0, n - read.got);
-        p->met_hole = true;
+        p->met_hole |= !p->holes_confirmed;
     }
     return err == 0;
 }
@@ -93,6 +96,7 @@ int64_t volume_read_pinned(struct volume_file *f, void *p, size_t n, uint64_t of
     rc = f->pinned->met_hole ? file_confirm_holes(f->vn) : 0;
     if (rc)
         return rc;
+    f->pinned->holes_confirmed |= f->pinned->met_hole;
     int64_t rest = done < n ? volume_read(f, (uint8_t *)p + done, n - done, off + done) : 0;
     if (rest < 0)
         return rest;

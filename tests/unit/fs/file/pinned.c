@@ -188,7 +188,29 @@ TEST(a_missing_block_of_an_unlinked_file_is_an_error_once_it_is_being_reclaimed)
     txn_set_flags(&t, &(struct inode){.ino = r.p.ino, .flags = INODE_RECLAIMING});
     T_OK(volume_run(r.p.a.v, &t));
     T_OK(volume_sync(r.p.a.v));
-    assert_int_equal(volume_read_pinned(r.f, &c, 1, MIB(1)), -EIO);
+    for (unsigned i = 0; i < 2; i++) /* from one new loan */
+        assert_int_equal(volume_read_pinned(r.f, &c, 1, MIB(2)), -EIO);
+    rig_finish(&r);
+}
+
+TEST(the_holes_of_one_loan_are_confirmed_by_one_request)
+{
+    struct rig r;
+    char c;
+    rig_init(&r, (struct node){.lends = UINT_MAX});
+    const enum promises before = mounts_promises;
+    mounts_promises = PROMISE_NONE; /* as for the volume of a job */
+    struct mount job = mount_on(r.p.k);
+    mounts_promises = before;
+    job.v->near = &r.node.near;
+    struct volume_file *f = open_file(job.v, r.p.ino, O_RDONLY);
+    const unsigned reads = fake_reads(job.client);
+    for (uint64_t at = MIB(1); at < FS_STRIPE + MIB(1); at += FS_BLOCK)
+        assert_int_equal(volume_read_pinned(f, &c, 1, at), 1);
+    assert_int_equal(r.node.lent, 2);
+    assert_int_equal(fake_reads(job.client) - reads, 1 + r.node.lent);
+    volume_file_close(f);
+    mount_end(&job);
     rig_finish(&r);
 }
 
