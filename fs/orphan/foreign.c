@@ -44,9 +44,12 @@ static gboolean has_left(void *ino, void *value UNUSED, void *queue)
     return !g_hash_table_contains(queue, ino);
 }
 
+/* A pass over a long queue stalls the mount, so it must remove at least half. An entry that stays does no harm: if its
+ * inode is queued again, the version is compared once more. */
 void foreign_trim(struct volume *v)
 {
-    g_hash_table_foreach_remove(v->orphan->foreign, has_left, v->orphans.inos);
+    if (g_hash_table_size(v->orphan->foreign) > 2 * g_hash_table_size(v->orphans.inos))
+        g_hash_table_foreach_remove(v->orphan->foreign, has_left, v->orphans.inos);
 }
 
 /* With volume.lock held. One that has changed is asked about again. */

@@ -51,7 +51,7 @@ void keeper_answer(struct keeper *k);
 void foreign_add(struct volume *v, fs_ino ino,
                  uint64_t version); /* a scan has found its orphan key */
 void foreign_trim(
-    struct volume *v); /* with volume.lock held: forgets those that have left the queue */
+    struct volume *v); /* with volume.lock held: may forget those that have left the queue */
 /* After the answers: takes the inodes out of k->asked that may have had a name meanwhile. */
 void foreign_drop_changed(struct keeper *k);
 

@@ -168,6 +168,26 @@ static void close_all(struct volume_file *files[MANY_FILES])
 }
 
 /* They are let go together, for then it looks once. */
+TEST(the_foreign_orphans_are_passed_over_only_when_most_have_left_the_queue)
+{
+    struct pair w = pair_begin();
+    struct volume *v = w.a.v;
+    unsigned kept[5];
+    pthread_mutex_lock(&v->lock); /* the keeper sees none of them */
+    for (fs_ino ino = 1; ino <= ARRAY_LEN(kept); ino++) {
+        g_hash_table_add(v->orphans.inos, g_memdup2(&ino, sizeof(ino)));
+        g_hash_table_add(v->orphan->foreign, g_memdup2(&ino, sizeof(ino)));
+    }
+    for (fs_ino ino = 1; ino <= ARRAY_LEN(kept); ino++) {
+        g_hash_table_remove(v->orphans.inos, &ino);
+        foreign_trim(v);
+        kept[ino - 1] = g_hash_table_size(v->orphan->foreign);
+    }
+    pthread_mutex_unlock(&v->lock);
+    assert_memory_equal(kept, ((unsigned[]){5, 5, 2, 2, 0}), sizeof(kept));
+    pair_end(&w);
+}
+
 TEST(removed_files_are_deleted_many_at_a_time)
 {
     struct fake_cluster *k = fake_cluster_create();
