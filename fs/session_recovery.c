@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 #include "cluster/base/log.h"
+#include "cluster/base/search.h"
 #include "cluster/base/thread.h"
 #include "cluster/client/session_end.h"
 #include "fs/data/data.h"
@@ -32,6 +33,7 @@ struct attempt {
     struct volume *v;
     GArray *ended;
     GArray *files;       /* struct file_verdict */
+    GArray *unguarded;   /* fs_ino: written under a lock that was released, and is gone */
     const char *failure; /* why all buffers are lost; or NULL */
 };
 
@@ -83,16 +85,23 @@ static void apply(struct session_recovery *r, const struct attempt *a)
 
     if (a->failure)
         log_event(LOG_WARN, "session %" PRIu64 " is not recovered: %s", session, a->failure);
+    else if (a->unguarded->len > 0)
+        log_event(LOG_WARN,
+                  "session %" PRIu64 " is recovered, except for the files that were written under "
+                  "a released lock which another mount has taken or removed",
+                  session);
     else
         log_event(LOG_INFO, "session %" PRIu64 " is recovered, with its locks and buffers",
                   session);
     for (guint i = 0; i < a->files->len; i++) {
         const struct file_verdict *f = &g_array_index(a->files, struct file_verdict, i);
-        if (a->failure || (f->buffers == BUFFERS_LOST && f->vn->had_buffers))
+        const bool is_discarded =
+            a->failure || g_array_binary_search(a->unguarded, &f->vn->ino, compare_u64, NULL);
+        if (is_discarded || (f->buffers == BUFFERS_LOST && f->vn->had_buffers))
             core_note_session_loss(r->v, session);
         if (!f->keeps_locks)
             drop_locks(f->vn);
-        vnode_apply_verdict(f->vn, session, a->failure ? BUFFERS_LOST : f->buffers);
+        vnode_apply_verdict(f->vn, session, is_discarded ? BUFFERS_LOST : f->buffers);
     }
     finish(r);
 }
@@ -124,13 +133,14 @@ static int take_over_locks(struct attempt *a, uint64_t session)
 
     for (guint i = 0; i < a->files->len; i++) {
         struct file_verdict *f = &g_array_index(a->files, struct file_verdict, i);
-        int rc = locks_take_over(f->vn, from, session);
+        int rc = locks_take_over(f->vn, from, session, a->unguarded);
         if (rc && rc != -ENOLCK && rc != -EIO)
             return rc;
         f->keeps_locks = rc == 0;
         if (rc && !a->failure && !f->vn->never_linked)
             a->failure = "another mount has taken a lock, or has removed a locked file";
     }
+    g_array_sort(a->unguarded, compare_u64);
     return 0;
 }
 
@@ -169,7 +179,8 @@ static bool try_to_recover(struct session_recovery *r)
         return false;
     g_autoptr(GArray) ended = g_array_copy(r->ended);
     g_autoptr(GArray) files = g_array_new(FALSE, FALSE, sizeof(struct file_verdict));
-    struct attempt a = {.v = r->v, .ended = ended, .files = files};
+    g_autoptr(GArray) unguarded = g_array_new(FALSE, FALSE, sizeof(fs_ino));
+    struct attempt a = {.v = r->v, .ended = ended, .files = files, .unguarded = unguarded};
 
     for (guint i = 0; i < r->files->len; i++)
         g_array_append_val(files, ((struct file_verdict){.vn = r->files->pdata[i]}));

@@ -13,6 +13,7 @@
  *   3. It checks that no other mount has changed a file with buffered writes.
  *
  * If a lock is gone or a file has changed, all buffers are lost, because one file may guard others.
+ * If that lock had been released, only the files of its debt are lost (lock/debt.h).
  * If the next session ends meanwhile, the steps are repeated for both. A file that was made with
  * O_TMPFILE and never linked is lost alone, because no other mount can lock it. That exception ends
  * with a restart of the serving process.

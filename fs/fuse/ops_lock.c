@@ -95,17 +95,20 @@ static int pay(void *daemon, fs_ino locked, const struct lock_debt *debt)
     return barrier_pay(d->barrier, debt);
 }
 
-static bool is_paid(void *daemon, fs_ino locked, const struct lock_debt *debt)
+static bool list_files(void *daemon, fs_ino locked, const struct lock_debt *debt, GArray *ret)
 {
     const struct daemon *d = daemon;
 
-    return barrier_is_paid(d->barrier, debt) &&
-           (!debt->has_pages || dirty_pages_prove_clean(locked));
+    if (!barrier_list_files(d->barrier, debt, ret))
+        return false;
+    if (debt->has_pages && !dirty_pages_prove_clean(locked))
+        g_array_append_val(ret, locked);
+    return true;
 }
 
 void locks_start_paying(struct daemon *d)
 {
-    locks_set_debtor(d->volume, (struct lock_debtor){pay, is_paid, d, slot_park});
+    locks_set_debtor(d->volume, (struct lock_debtor){pay, list_files, d, slot_park});
 }
 
 /* --- requests --- */

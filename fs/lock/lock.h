@@ -26,8 +26,11 @@ void lockers_restore(struct volume *v); /* takes over those in volume.saved */
 
 /* --- lock_recovery.c --- */
 /* Moves the locks on a suspended file from these sessions (uint64_t; NULL: none) to `to`. 0: its owners have all
- * that they were granted; -ENOLCK: they have none, or an unpaid debt is no longer guarded; or an error of the cluster. It may be repeated. */
-NODISCARD int locks_take_over(struct vnode *vn, const GArray *from, uint64_t to);
+ * that they were granted; -ENOLCK: they have none; or an error of the cluster. It may be repeated.
+ * If a debt is no longer guarded, its files are appended to ret_unguarded (fs_ino), and their buffers must not be stored.
+ * It is -ENOLCK too if that debt has other changes than buffers. */
+NODISCARD int locks_take_over(struct vnode *vn, const GArray *from, uint64_t to,
+                              GArray *ret_unguarded);
 
 /* --- lock_delegation.c --- */
 NODISCARD int delegations_start(struct volume *v); /* -EAGAIN */
@@ -36,8 +39,9 @@ void delegations_stop(struct volume *v); /* what cannot be returned ends with th
 /* Pays the debts of delegations. Any thread calls it, without a mutex of the volume. */
 struct lock_debtor {
     int (*pay)(void *ctx, fs_ino locked, const struct lock_debt *debt); /* 0 or -EINTR */
-    /* It sends no request to the cluster. */
-    bool (*is_paid)(void *ctx, fs_ino locked, const struct lock_debt *debt);
+    /* Appends the files that have unstored writes of the debt (fs_ino). False: it also has a change that is still
+     * running, or in doubt. It sends no request to the cluster. */
+    bool (*list_files)(void *ctx, fs_ino locked, const struct lock_debt *debt, GArray *ret);
     void *ctx; /* outlives the volume */
     /* Around a wait for another thread's payment of pages, which needs the mount's workers. It may be NULL. */
     void (*park)(bool on);

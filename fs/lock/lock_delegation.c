@@ -190,11 +190,11 @@ static int pay_debt(struct vnode *vn)
     return 0;
 }
 
-bool lock_delegation_owes(struct vnode *vn)
+bool lock_delegation_list_owed(struct vnode *vn, GArray *ret)
 {
     const struct lock_debtor *debtor = &vn->v->delegations->debtor;
     const struct lock_debt debt = debt_of(vn);
-    return debt.scope != DEBT_NONE && !debtor->is_paid(debtor->ctx, vn->ino, &debt);
+    return debt.scope == DEBT_NONE || debtor->list_files(debtor->ctx, vn->ino, &debt, ret);
 }
 
 GArray *lock_delegation_move(struct vnode *vn, uint64_t session)

@@ -71,7 +71,7 @@ static int take_over_once(struct vnode *vn, const GArray *from, uint64_t to)
     return rc ? rc : locks_write(vn->v, vn->ino, &l, to, NULL);
 }
 
-int locks_take_over(struct vnode *vn, const GArray *from, uint64_t to)
+int locks_take_over(struct vnode *vn, const GArray *from, uint64_t to, GArray *ret_unguarded)
 {
     pthread_mutex_lock(&vn->lock);
     int rc = vnode_has_lockers(vn) || vnode_has_debt(vn);
@@ -83,5 +83,7 @@ int locks_take_over(struct vnode *vn, const GArray *from, uint64_t to)
     pthread_mutex_lock(&vn->lock);
     rc = vnode_holds_locks(vn) ? -ENOLCK : 0;
     pthread_mutex_unlock(&vn->lock);
-    return lock_delegation_owes(vn) ? -ENOLCK : rc;
+    if (vn->never_linked) /* the recovery loses such a file alone */
+        return rc;
+    return lock_delegation_list_owed(vn, ret_unguarded) ? rc : -ENOLCK;
 }

@@ -3,13 +3,14 @@
 # Tier: ci. Folders: fs/fuse fs/lock
 # Mounts hang just after an unlock under a delegation, with its writes still buffered, until their sessions time out.
 # If another mount has had the lock meanwhile, those writes are lost with an error. Otherwise they survive.
+# The writes of a bystander survive in both cases.
 . "$(dirname "$0")/lib.sh"
 . "$top/tests/lib/lock_holders.sh"
 kinds=${RAFTFS_KINDS:-plain writeback guest}
 cluster_start 1
 await_level cluster
 mount_kind second
-for kind in $kinds; do # a conflict costs all buffers of a mount, so each case has its own
+for kind in $kinds; do # each case has a mount of its own
     options=
     [ "$kind" != writeback ] || options=,writeback
     for name in "$kind-taken" "$kind-spared"; do
@@ -32,7 +33,10 @@ class Debtor:
         self.place, self.server, locker = Place(mount), server_of(mount), Process()
         self.writer, lock = Writer(locker, self.place), locker.open(self.place.lock)
         assert not self.writer.has_error()  # a write-back log would be lost in any case
+        self.bystander = Writer(Process(), Place(mount))
+        assert not self.bystander.has_error()
         locker(take_alone, lock)
+        self.bystander.write()
         self.writer.write()
         locker(unlock_and_stop, lock, self.server)
 
@@ -56,6 +60,7 @@ def sessions_time_out(kinds):
     for d, contents in zip(taken, seen):
         assert d.writer.has_error() or contents == d.writer.contents, f"{d.place.mount} reports no loss"
         assert d.place.rival_reads() == contents, f"{d.place.mount} has written after the next holder"
+        assert not d.bystander.has_error(), f"{d.place.mount} has lost a bystander's writes"
 
 
 run([sessions_time_out], [sys.argv[1:]])

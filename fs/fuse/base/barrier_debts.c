@@ -284,12 +284,15 @@ int barrier_pay(struct unlock_barrier *b, const struct lock_debt *debt)
     return r;
 }
 
-bool barrier_is_paid(struct unlock_barrier *b, const struct lock_debt *debt)
+bool barrier_list_files(struct unlock_barrier *b, const struct lock_debt *debt, GArray *ret)
 {
     const struct payment p = deferred_payment(b, debt);
+    g_autoptr(GArray) writers = g_array_new(FALSE, FALSE, sizeof(struct writer));
 
     pthread_mutex_lock(&b->lock);
-    const bool is_paid = !find_writers(&p, NULL).some && !has_running_change(&p, false);
+    const bool is_all = !find_writers(&p, writers).is_unseen && !has_running_change(&p, false);
     pthread_mutex_unlock(&b->lock);
-    return is_paid;
+    for (guint i = 0; i < writers->len; i++)
+        g_array_append_val(ret, g_array_index(writers, struct writer, i).ino);
+    return is_all;
 }

@@ -116,4 +116,6 @@ void barrier_note_abandoned(struct unlock_barrier *b, uint32_t thread);
 
 /* For a debt that was deferred. 0 or -EINTR. */
 NODISCARD int barrier_pay(struct unlock_barrier *b, const struct lock_debt *debt);
-bool barrier_is_paid(struct unlock_barrier *b, const struct lock_debt *debt);
+/* Appends the inodes (uint64_t) that have unstored writes of it, some more than once. False: it also has a running
+ * change, or BARRIER_TRANSACTIONS. */
+bool barrier_list_files(struct unlock_barrier *b, const struct lock_debt *debt, GArray *ret);

@@ -320,12 +320,32 @@ TEST(it_waits_for_a_long_teardown_only_while_pages_of_that_processs_files_are_wr
 
 TEST(a_delegated_unlock_only_notes_its_debt)
 {
+    g_autoptr(GArray) files = g_array_new(FALSE, FALSE, sizeof(uint64_t));
+
     write_under_lock(CHILD);
+    write_to(OTHER_OUTPUT, STRANGER, 1);
     w.is_delegated = true;
     assert_false(stores_output(lock(F_UNLCK)));
-    assert_false(barrier_is_paid(w.barrier, &w.deferred));
+    assert_true(barrier_list_files(w.barrier, &w.deferred, files));
+    assert_int_equal(files->len, 1);
+    assert_int_equal(g_array_index(files, uint64_t, 0), OUTPUT);
     assert_true(stores_output(barrier_pay(w.barrier, &w.deferred)));
-    assert_true(barrier_is_paid(w.barrier, &w.deferred));
+    g_array_set_size(files, 0);
+    assert_true(barrier_list_files(w.barrier, &w.deferred, files));
+    assert_int_equal(files->len, 0);
+}
+
+TEST(a_debt_with_a_running_change_is_more_than_its_files)
+{
+    g_autoptr(GArray) files = g_array_new(FALSE, FALSE, sizeof(uint64_t));
+    struct call c = call_of(FUSE_SETATTR, CHILD, OTHER_OUTPUT);
+
+    write_under_lock(CHILD);
+    T_OK(start(&c));
+    w.is_delegated = true;
+    T_OK(lock(F_UNLCK));
+    assert_false(barrier_list_files(w.barrier, &w.deferred, files));
+    barrier_end(&c.request, false);
 }
 
 TEST(an_unlock_that_owes_nothing_notes_nothing)

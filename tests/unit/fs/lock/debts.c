@@ -7,7 +7,7 @@
 /* The first mount has w.f open, and has buffered "new" over its "old" under a lock on `guard`. */
 static struct pair w;
 static struct volume_file *guard;
-static _Atomic bool may_pay;
+static _Atomic bool may_pay, has_running_change;
 
 static int pay(void *ctx UNUSED, fs_ino locked UNUSED, const struct lock_debt *debt UNUSED)
 {
@@ -17,9 +17,12 @@ static int pay(void *ctx UNUSED, fs_ino locked UNUSED, const struct lock_debt *d
     return 0;
 }
 
-static bool is_paid(void *ctx UNUSED, fs_ino locked UNUSED, const struct lock_debt *debt UNUSED)
+static bool list_files(void *ctx UNUSED, fs_ino locked UNUSED, const struct lock_debt *debt UNUSED,
+                       GArray *ret)
 {
-    return !inode_has_buffers(w.a.v, w.ino);
+    if (inode_has_buffers(w.a.v, w.ino))
+        g_array_append_val(ret, w.ino);
+    return !has_running_change;
 }
 
 static int lock(struct mount *m, int type)
@@ -37,12 +40,12 @@ static bool defer(bool may_take)
 static void begin(void)
 {
     mounts_recover = true;
-    may_pay = false;
+    may_pay = has_running_change = false;
     w = patient_pair();
     w.ino = saved(&w.a, "old");
     w.f = open_file(w.a.v, w.ino, O_RDWR);
     guard = create_file(w.a.v, "lock", O_RDWR);
-    locks_set_debtor(w.a.v, (struct lock_debtor){.pay = pay, .is_paid = is_paid});
+    locks_set_debtor(w.a.v, (struct lock_debtor){.pay = pay, .list_files = list_files});
     T_OK(lock(&w.a, F_RDLCK));
     put(w.f, "new", 0);
 }
@@ -90,7 +93,7 @@ TEST(an_idle_delegation_pays_by_itself)
 {
     begin_with_debt();
     may_pay = true;
-    T_EVENTUALLY(is_paid(NULL, 0, NULL));
+    T_EVENTUALLY(!inode_has_buffers(w.a.v, w.ino));
     end();
 }
 
@@ -141,16 +144,47 @@ TEST(an_unpaid_debt_is_lost_if_another_mount_has_had_the_lock_meanwhile)
     end();
 }
 
-TEST(a_debt_whose_writes_are_stored_costs_no_other_buffer)
+/* The result of its sync. */
+static int write_unrelated_file_and_lose_lock(void)
 {
-    begin_with_debt();
-    T_OK(volume_fsync(w.f));
     struct volume_file *unrelated = create_file(w.a.v, "unrelated", O_RDWR);
     T_OK(volume_fsync(unrelated));
     put(unrelated, "text", 0);
     lose_lock_to_rival();
-    T_OK(volume_fsync(unrelated));
+    const int rc = volume_fsync(unrelated);
     volume_file_close(unrelated);
+    return rc;
+}
+
+TEST(a_debt_whose_writes_are_stored_costs_no_other_buffer)
+{
+    begin_with_debt();
+    T_OK(volume_fsync(w.f));
+    T_OK(write_unrelated_file_and_lose_lock());
+    end();
+}
+
+TEST(nor_does_a_debt_that_is_lost)
+{
+    begin_with_debt();
+    T_OK(write_unrelated_file_and_lose_lock());
+    T_ERRNO(EIO, volume_fsync(w.f));
+    end();
+}
+
+TEST(a_lost_debt_with_a_running_change_costs_all_buffers)
+{
+    begin_with_debt();
+    has_running_change = true;
+    T_ERRNO(EIO, write_unrelated_file_and_lose_lock());
+    end();
+}
+
+TEST(so_does_a_lost_lock_beside_a_debt)
+{
+    begin();
+    T_EVENTUALLY(defer(true));
+    T_ERRNO(EIO, write_unrelated_file_and_lose_lock());
     end();
 }
 
