@@ -24,9 +24,18 @@ static int await(void *daemon, void *request UNUSED, uint64_t ino)
     return vn ? vnode_await_recovery(vn) : volume_backoff(UINT_MAX);
 }
 
+static bool is_unchanged(void *daemon)
+{
+    const struct daemon *d = daemon;
+
+    return lock_owners_lost_are_unchanged(d->lock_owners);
+}
+
 struct lock_fence *lost_locks_create(struct daemon *d)
 {
     static const struct lock_fence_ops ops = {list, await};
+    struct lock_fence *f = lock_fence_create(&ops, d, d->saved, SAVED_VOLUME_DEPENDANT);
 
-    return lock_fence_create(&ops, d, d->saved, SAVED_VOLUME_DEPENDANT);
+    lock_fence_reuse_list(f, is_unchanged);
+    return f;
 }

@@ -30,7 +30,9 @@ struct lock_owners {
     GArray *owners;
     uint32_t releases[BUCKETS]; /* by inode: counts the owners that RELEASE has unlocked */
     bool stopped;
-    _Atomic uint64_t sound_session; /* under which no write lock was lost or in doubt */
+    _Atomic uint64_t sound_session;   /* under which no write lock was lost or in doubt */
+    _Atomic uint64_t settled_session; /* of the last list of lost locks, if none was in doubt */
+    _Atomic bool writers_changed;     /* since that list; written with the lock */
 };
 
 static void owner_finish(void *owner)
@@ -51,12 +53,24 @@ struct lock_owners *lock_owners_create(struct volume *borrowed, unsigned max)
     return o;
 }
 
+static bool is_writer(const struct owner *w)
+{
+    return w->record && w->record->exclusive;
+}
+
+static void note_change(struct lock_owners *o, const struct owner *w)
+{
+    if (is_writer(w))
+        o->writers_changed = true;
+}
+
 static void add(struct lock_owners *o, struct saved_lock_owner *r)
 {
     const struct owner w = {
         .ino = r->ino, .id = r->id, .handle = r->handle, .flock = r->flock, .record = r};
 
     g_array_append_val(o->owners, w);
+    note_change(o, &w);
 }
 
 void lock_owners_restore(struct lock_owners *o, struct saved *saved)
@@ -97,6 +111,7 @@ static bool forget(struct lock_owners *o, const struct owner *who, uint64_t hand
     for (guint i = 0; (w = owner_at(o, i)); i++)
         if (w->ino == who->ino && w->id == who->id && w->flock == who->flock &&
             (!handle || w->handle == handle)) {
+            note_change(o, w);
             g_array_remove_index_fast(o->owners, i);
             return true;
         }
@@ -142,6 +157,7 @@ bool lock_owners_set(struct lock_owners *o, fs_ino ino, const struct volume_lock
     struct owner *known = handle ? find_saved(o, ino, lock) : NULL;
     if (known) {
         update(known, &new);
+        note_change(o, known);
         pthread_cond_broadcast(&o->changed);
         pthread_mutex_unlock(&o->lock);
         return true;
@@ -262,8 +278,9 @@ static GArray *list_writers(struct lock_owners *o)
     const struct owner *w;
 
     pthread_mutex_lock(&o->lock);
+    o->writers_changed = false;
     for (guint i = 0; (w = owner_at(o, i)); i++) {
-        if (!w->record || !w->record->exclusive)
+        if (!is_writer(w))
             continue;
         const struct lost_lock lock = {.ino = w->ino,
                                        .handle = w->handle,
@@ -280,6 +297,7 @@ void lock_owners_list_lost(struct lock_owners *o, GArray *ret)
 {
     const uint64_t session = volume_session(o->volume);
     const guint before = ret->len;
+    bool is_settled = true;
 
     if (session == o->sound_session)
         return;
@@ -293,9 +311,16 @@ void lock_owners_list_lost(struct lock_owners *o, GArray *ret)
         lock->is_in_doubt = !__atomic_load_n(&vn->lost, __ATOMIC_ACQUIRE);
         if (is_suspended || !lock->is_in_doubt)
             g_array_append_val(ret, *lock);
+        is_settled &= !(is_suspended && lock->is_in_doubt);
     }
     if (ret->len == before)
         o->sound_session = session;
+    o->settled_session = is_settled ? session : 0;
+}
+
+bool lock_owners_lost_are_unchanged(struct lock_owners *o)
+{
+    return !o->writers_changed && volume_session(o->volume) == o->settled_session;
 }
 
 void lock_owners_export(struct lock_owners *o, fs_ino ino, GArray *ret)

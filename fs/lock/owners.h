@@ -36,6 +36,8 @@ bool lock_owners_is_empty(struct lock_owners *o);
  * or suspended. The list is complete for a session that the volume had before the call. A file that never had a name does
  * not count. */
 void lock_owners_list_lost(struct lock_owners *o, GArray *ret);
+/* True only if that would repeat its last result. It takes constant time. Calls of these two must not overlap. */
+bool lock_owners_lost_are_unchanged(struct lock_owners *o);
 
 /* volume_getlk and volume_setlk. close(2) returns before RELEASE arrives, so a conflicting lock may
  * belong to a closed file, and FLUSH does not say whether it was the last descriptor. So these wait

@@ -50,6 +50,7 @@ struct process {
 
 struct lock_fence {
     const struct lock_fence_ops *ops;
+    bool (*is_unchanged)(void *mount); /* or NULL */
     void *mount;
     struct saved *saved;
     enum saved_kind kind;
@@ -210,10 +211,8 @@ static void prune(struct lock_fence *f)
     f->pruned_ns = clock_mono_ns();
 }
 
-/* Takes the lock, and asks the mount under it, so that no older list replaces a newer one. NULL: nobody is fenced. */
-static struct lost_locks *update(struct lock_fence *f)
+static void list_again(struct lock_fence *f)
 {
-    pthread_mutex_lock(&f->lock);
     g_array_set_size(f->listed, 0);
     f->ops->list(f->mount, f->listed);
     const bool begins = begins_generation(f->lost, f->listed);
@@ -223,6 +222,14 @@ static struct lost_locks *update(struct lock_fence *f)
         f->lost = lost_locks_copy(f->listed, generation);
         f->is_idle = false;
     }
+}
+
+/* Takes the lock, and asks the mount under it, so that no older list replaces a newer one. NULL: nobody is fenced. */
+static struct lost_locks *update(struct lock_fence *f)
+{
+    pthread_mutex_lock(&f->lock);
+    if (!f->is_unchanged || !f->is_unchanged(f->mount))
+        list_again(f);
     if (!f->is_idle && clock_mono_ns() >= f->pruned_ns + PRUNE_NS)
         prune(f);
     struct lost_locks *l = f->is_idle ? NULL : g_atomic_rc_box_acquire(f->lost);
@@ -582,6 +589,11 @@ struct lock_fence *lock_fence_create(const struct lock_fence_ops *ops, void *mou
             set_record(add(f, record->pid), record);
     }
     return f;
+}
+
+void lock_fence_reuse_list(struct lock_fence *f, bool (*is_unchanged)(void *mount))
+{
+    f->is_unchanged = is_unchanged;
 }
 
 void lock_fence_destroy(struct lock_fence *f)

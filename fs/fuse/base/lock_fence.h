@@ -36,6 +36,8 @@ struct lock_fence_ops {
 /* All are borrowed; saved may be NULL. kind: that of its records (struct saved_dependant). */
 struct lock_fence *lock_fence_create(const struct lock_fence_ops *ops, void *mount,
                                      struct saved *saved, enum saved_kind kind);
+/* Optional, before the first request. is_unchanged is true only if ops->list would repeat its last result. */
+void lock_fence_reuse_list(struct lock_fence *f, bool (*is_unchanged)(void *mount));
 void lock_fence_destroy(struct lock_fence *f); /* NULL is fine */
 /* While it is, and the mount has no lost lock, the calls below may be left out. It takes no lock. */
 bool lock_fence_is_idle(const struct lock_fence *f);

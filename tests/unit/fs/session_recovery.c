@@ -360,6 +360,30 @@ TEST(a_change_in_progress_goes_on_only_if_its_process_keeps_its_lock)
     }
 }
 
+TEST(the_list_of_lost_locks_changes_only_with_the_session_or_a_writer)
+{
+    const struct volume_lock held = {.owner = 1, .type = F_WRLCK, .pid = 1};
+
+    begin();
+    const fs_ino ino = volume_file_ino(guard);
+    struct lock_owners *owners = lock_owners_create(w.a.v, 2);
+    assert_true(lock_owners_set(owners, ino, &held, 1));
+    T_OK(lock(&w.a, F_WRLCK));
+    assert_true(passes_fence(owners));
+    fall_asleep();
+    T_OK(lock(&w.b, F_WRLCK));
+    wake_up();
+    volume_file_close(create_file(w.a.v, "opens the next session", O_RDWR));
+    assert_false(lock_owners_lost_are_unchanged(owners));
+    assert_false(passes_fence(owners));
+    assert_true(lock_owners_set(owners, w.ino, &(struct volume_lock){.type = F_RDLCK}, 2));
+    assert_true(lock_owners_lost_are_unchanged(owners));
+    assert_true(lock_owners_set(owners, ino, &held, 0));
+    assert_false(lock_owners_lost_are_unchanged(owners));
+    lock_owners_destroy(owners);
+    end();
+}
+
 static void use_tmpfile_as_guard(void)
 {
     struct volume_attr a;

@@ -17,7 +17,8 @@ static struct saved *saved;
 static int state_fd, lost_fd, life[2];
 static struct lost_lock the_lock;
 static enum { HELD, IN_DOUBT, LOST } fate, fate_after_wait;
-static unsigned waits;
+static unsigned waits, listings;
+static bool is_settled;
 static _Atomic unsigned reads;
 static _Atomic bool stat_blocks;
 static sem_t exec_ends;
@@ -39,9 +40,15 @@ gboolean __wrap_g_file_get_contents(const char *path, char **text, gsize *n,
 
 static void list(void *mount UNUSED, GArray *ret)
 {
+    listings++;
     the_lock.is_in_doubt = fate == IN_DOUBT;
     if (fate != HELD)
         g_array_append_val(ret, the_lock);
+}
+
+static bool is_unchanged(void *mount UNUSED)
+{
+    return is_settled;
 }
 
 static int await(void *mount UNUSED, void *request UNUSED, uint64_t ino UNUSED)
@@ -57,6 +64,7 @@ static void start_server(void)
 
     T_OK(saved_open(state_fd, &saved, NULL));
     fence = lock_fence_create(&ops, NULL, saved, SAVED_VOLUME_DEPENDANT);
+    lock_fence_reuse_list(fence, is_unchanged);
 }
 
 static int set_up(void **unused UNUSED)
@@ -70,7 +78,8 @@ static int set_up(void **unused UNUSED)
     T_OK(prctl(PR_SET_CHILD_SUBREAPER, 1));
     the_lock = (struct lost_lock){.ino = st.st_ino, .handle = 1, .locker = INT32_MAX};
     fate = HELD;
-    waits = 0;
+    waits = listings = 0;
+    is_settled = false;
     reads = 0;
     start_server();
     return 0;
@@ -153,6 +162,18 @@ TEST_WITH(proc_is_read_only_after_a_loss_and_once_for_each_process, set_up, tear
     reads = 0;
     T_OK(change(getpid()));
     assert_int_equal(reads, 0);
+}
+
+TEST_WITH(lost_locks_that_are_unchanged_fence_without_being_listed_again, set_up, tear_down)
+{
+    const struct family f = start_family(true);
+
+    fate = LOST;
+    T_OK(change(getpid()));
+    is_settled = true;
+    assert_int_equal(change(f.child), -EIO);
+    close_lost_file(f.child);
+    assert_int_equal(listings, 1);
 }
 
 TEST_WITH(a_dependant_waits_for_the_recovery_and_shares_its_result, set_up, tear_down)
