@@ -337,3 +337,12 @@ struct caller_call caller_call(pid_t pid)
         return hidden_call();
     return call_of(number, id | 1);
 }
+
+int caller_descriptor(pid_t pid)
+{
+    char line[256], *at = line;
+
+    if (!read_call(pid, line, sizeof(line)) || strtol(line, &at, 10) < 0)
+        return -1;
+    return (int)strtoull(at, NULL, 16);
+}

@@ -49,3 +49,5 @@ struct caller_call {
 };
 struct caller_call caller_call(pid_t pid);
 uint64_t caller_hidden_calls(void); /* how often that was CALL_UNKNOWN */
+/* The first argument of that call, as a descriptor. Negative if it cannot be told. */
+int caller_descriptor(pid_t pid);

@@ -12,6 +12,7 @@
 #include "cluster/base/clock.h"
 #include "cluster/base/proc.h"
 #include "cluster/base/thread.h"
+#include "fs/fuse/base/caller.h"
 #include "fs/fuse/base/caller_privilege.h"
 
 #define STAT_WAIT_US G_TIME_SPAN_SECOND
@@ -262,9 +263,8 @@ static bool opens_our_file(pid_t process, const struct descriptor *d, uint64_t i
     return true;
 }
 
-static int find_by_hint(pid_t process, uint64_t ino)
+static int find_by_hint(pid_t process, uint64_t ino, int hint)
 {
-    const int hint = hints[ino % HINTS];
     g_autofree char *number = g_strdup_printf("%d", hint);
     struct descriptor d;
 
@@ -290,14 +290,17 @@ static int find_by_search(pid_t process, uint64_t ino)
     return found;
 }
 
-int process_duplicate_fd(pid_t process, uint64_t ino, bool may_reopen)
+int process_duplicate_fd(pid_t process, pid_t waiter, uint64_t ino, bool may_reopen)
 {
     static pthread_mutex_t searching = PTHREAD_MUTEX_INITIALIZER;
-    int number = find_by_hint(process, ino);
+    const _Atomic int *hint = &hints[ino % HINTS];
+    int number = find_by_hint(process, ino, *hint);
 
+    if (number < 0 && waiter)
+        number = find_by_hint(process, ino, caller_descriptor(waiter));
     if (number < 0) {
         pthread_mutex_lock(&searching);
-        number = find_by_hint(process, ino); /* another search may just have found it */
+        number = find_by_hint(process, ino, *hint); /* another search may just have found it */
         number = number < 0 ? find_by_search(process, ino) : number;
         pthread_mutex_unlock(&searching);
     }

@@ -42,5 +42,6 @@ bool process_has_as_stderr(pid_t thread, uint64_t ino); /* a file of this mount 
 /* A duplicate of one of the process's descriptors of a file of this mount, or a negative errno. That takes no path, no
  * permission for the file and no request, but the right to trace the process. If the process has just replaced that
  * descriptor, the duplicate is of another file. It may wait without a limit. may_reopen: without that right it
- * opens the file again, for reading. */
-int process_duplicate_fd(pid_t process, uint64_t ino, bool may_reopen);
+ * opens the file again, for reading. waiter: a thread of the process that waits in a call on such a descriptor, which
+ * saves a search of all of them; or 0. */
+int process_duplicate_fd(pid_t process, pid_t waiter, uint64_t ino, bool may_reopen);

@@ -39,6 +39,7 @@ struct attempt {
     uint64_t ino;
     uint64_t serial; /* it pays the unlocks up to this one */
     uint32_t process;
+    uint32_t waiter; /* its thread that waits in the unlock; or 0 */
     uint64_t search_until_ns;
     bool invalidates; /* the constant fields end here */
     pid_t thread;
@@ -259,7 +260,8 @@ static bool close_duplicate(struct attempt *a)
     pthread_mutex_lock(&all.lock);
     a->thread = gettid();
     pthread_mutex_unlock(&all.lock);
-    const int fd = process_duplicate_fd((pid_t)a->process, a->ino, all.opens_keep_pages);
+    const int fd =
+        process_duplicate_fd((pid_t)a->process, (pid_t)a->waiter, a->ino, all.opens_keep_pages);
 
     if (fd < 0)
         return false;
@@ -306,7 +308,7 @@ static void *attempt_main(void *attempt)
 /* --- writing back --- */
 
 /* Without a thread, the next call tries again. */
-static void advance(struct debt *d, bool *has_tried)
+static void advance(struct debt *d, bool unlock_waits, bool *has_tried)
 {
     if (d->attempt && (d->attempt->invalidates || d->attempt->has_descriptor ||
                        clock_mono_ns() < d->attempt->search_until_ns))
@@ -315,6 +317,7 @@ static void advance(struct debt *d, bool *has_tried)
     *a = (struct attempt){.ino = d->ino,
                           .serial = all.serial,
                           .process = d->process,
+                          .waiter = unlock_waits ? d->thread : 0,
                           .search_until_ns = clock_deadline(SEARCH_MS),
                           .invalidates = !d->process || *has_tried};
     if (thread_start_masked(NULL, attempt_main, a) < 0) {
@@ -326,7 +329,8 @@ static void advance(struct debt *d, bool *has_tried)
     all.attempts = g_slist_prepend(all.attempts, a);
 }
 
-static int await_payment(uint64_t ino, bool (*is_cancelled)(void *caller), void *caller)
+static int await_payment(uint64_t ino, bool unlock_waits, bool (*is_cancelled)(void *caller),
+                         void *caller)
 {
     const uint64_t serial = all.serial;
     bool has_tried = false;
@@ -336,7 +340,7 @@ static int await_payment(uint64_t ino, bool (*is_cancelled)(void *caller), void 
             break;
         if (all.session && fuse_session_exited(all.session))
             return -ENOTCONN;
-        advance(d, &has_tried);
+        advance(d, unlock_waits, &has_tried);
         (void)cond_wait_until(&all.changed[ino % BELLS], &all.lock, clock_deadline(POLL_MS));
         pthread_mutex_unlock(&all.lock);
         const bool gives_up = is_cancelled && is_cancelled(caller);
@@ -360,7 +364,7 @@ int dirty_pages_write_back(uint64_t ino, bool (*is_cancelled)(void *caller), voi
         return 0;
     slot_park(true);
     pthread_mutex_lock(&all.lock);
-    const int r = await_payment(ino, is_cancelled, caller);
+    const int r = await_payment(ino, caller != NULL, is_cancelled, caller);
     pthread_mutex_unlock(&all.lock);
     slot_park(false);
     return r;
@@ -385,7 +389,7 @@ bool dirty_pages_prove_clean(uint64_t ino)
     struct proof p = {ino, clock_deadline(2 * SEARCH_MS)};
 
     pthread_mutex_lock(&all.lock);
-    const int r = await_payment(ino, has_failed, &p);
+    const int r = await_payment(ino, false, has_failed, &p);
     pthread_mutex_unlock(&all.lock);
     return r == 0;
 }

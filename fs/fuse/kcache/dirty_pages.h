@@ -47,8 +47,8 @@ bool dirty_pages_are_owed(uint64_t ino);
 
 /* Writes back the file's pages if they are owed, and returns when their WRITEs are answered. Some may then be in the
  * file's buffer, so flush that next. It waits for other workers, so hold no lock that a request needs.
- * is_cancelled may be NULL. 0; -EINTR; -ENOTCONN: the mount is ending. After dirty_pages_detach it is 0, because no
- * page can arrive any more. */
+ * is_cancelled may be NULL. caller: the request of the unlock, or NULL if that has returned. 0; -EINTR; -ENOTCONN: the
+ * mount is ending. After dirty_pages_detach it is 0, because no page can arrive any more. */
 NODISCARD int dirty_pages_write_back(uint64_t ino, bool (*is_cancelled)(void *caller),
                                      void *caller);
 /* For the recovery of a session, during which no WRITE is answered: whether the file has no owed page that is dirty.

@@ -4,12 +4,15 @@
 
 #include <semaphore.h>
 #include <stdatomic.h>
+#include <sys/file.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 #include "cluster/base/clock.h"
+#include "fs/fuse/base/caller.h"
+#include "fs/fuse/base/process_view.h"
 #include "tests/lib/t.h"
 
 static struct lock_fence *fence;
@@ -269,6 +272,34 @@ TEST_WITH(a_saved_dependant_is_not_mistaken_for_a_later_process_with_its_id, set
     start_server();
     T_OK(change(f.parent));
     assert_int_equal(change(f.child), -EIO);
+}
+
+/* A search would take the highest descriptor, and their offsets differ. */
+TEST(the_descriptor_of_a_waiting_call_is_duplicated_without_a_search)
+{
+    const int file = memfd_create("locked", MFD_CLOEXEC);
+    g_autofree char *path = g_strdup_printf("/proc/self/fd/%d", file);
+    const int low = open(path, O_RDWR | O_CLOEXEC), high = open(path, O_RDWR | O_CLOEXEC);
+    struct stat st;
+
+    T_OK(fstat(file, &st));
+    T_OK(flock(high, LOCK_EX));
+    assert_int_equal(lseek(low, 1, SEEK_SET), 1);
+    const pid_t waiter = fork();
+    if (waiter == 0) {
+        (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
+        _exit(flock(low, LOCK_EX));
+    }
+    T_EVENTUALLY(caller_descriptor(waiter) == low);
+    const int duplicate = process_duplicate_fd(waiter, waiter, st.st_ino, false);
+    end_process(waiter);
+    if (duplicate == -EPERM) /* as in a container */
+        skip();
+    assert_int_equal(lseek(duplicate, 0, SEEK_CUR), 1);
+    (void)close(duplicate);
+    (void)close(high);
+    (void)close(low);
+    (void)close(file);
 }
 
 T_MAIN()

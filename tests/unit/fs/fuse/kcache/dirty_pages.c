@@ -40,7 +40,8 @@ static bool serve(uint32_t opcode, uint32_t thread)
     return true;
 }
 
-int process_duplicate_fd(pid_t process UNUSED, uint64_t ino UNUSED, bool may_reopen UNUSED)
+int process_duplicate_fd(pid_t process UNUSED, pid_t waiter UNUSED, uint64_t ino UNUSED,
+                         bool may_reopen UNUSED)
 {
     duplicates++;
     is_attempt = true;
