@@ -121,7 +121,7 @@ static unsigned message_of(enum kv_command command)
     return 0;
 }
 
-/* Of messages that several commands have: which. */
+/* Of messages that several commands have: which. Of a command without a message: its name. */
 static const char *step_of(enum kv_command command)
 {
     switch (command) {
@@ -143,6 +143,12 @@ static const char *step_of(enum kv_command command)
         return "timed-out ";
     case KV_CMD_HELD:
         return "held ";
+    case KV_CMD_CHECK:
+        return "check";
+    case KV_CMD_BODIES:
+        return "bodies";
+    case KV_CMD_PAGES:
+        return "pages";
     default:
         return "";
     }
@@ -175,11 +181,9 @@ static void command_text(GString *s, enum kv_command command, struct bytes body)
 {
     struct arena CLEANUP(arena_finish) a = {0};
     unsigned type = message_of(command);
-    if (command == KV_CMD_CHECK) {
-        g_string_append(s, "check");
-        return;
-    }
     g_string_append(s, step_of(command));
+    if (!type && *step_of(command))
+        return;
     if (type && msg_print(s, type, body)) {
         struct bytes request = request_of(command, body, &a);
         if (command == KV_CMD_TXN || request.n == 0)

@@ -251,11 +251,12 @@ static const char *say(enum raft_entry_type kind, struct buf *data)
     return said = g_string_free(s, FALSE);
 }
 
-/* Numbers are never reused, and all up to the last one are given. */
+/* Numbers are never reused, and all up to the last one are given, except 36 to 38. */
 TEST(each_command_is_known_by_its_name)
 {
-    for (unsigned c = KV_CMD_TXN; c <= KV_CMD_LEVEL; c++)
-        if (strstr(say(RAFT_ENTRY_DATA, kv_command((enum kv_command)c, BYTES_NONE)), "unknown"))
+    for (unsigned c = KV_CMD_TXN; c <= KV_CMD_EVICTION; c++)
+        if ((c < 36 || c > 38) &&
+            strstr(say(RAFT_ENTRY_DATA, kv_command((enum kv_command)c, BYTES_NONE)), "unknown"))
             fail_msg("command %u: %s", c, said);
     assert_string_equal(say(RAFT_ENTRY_DATA, kv_command((enum kv_command)99, BYTES_NONE)),
                         "unknown command 99 ");
