@@ -342,7 +342,7 @@ bool blocks_are_unchanged(struct volume *v, struct content c, const GArray *writ
 {
     const struct found *f = (const void *)written->data;
     for (unsigned i = 0; i < written->len;) { /* a read cannot span groups */
-        struct txn t CLEANUP(txn_finish) = {.leased = true};
+        struct txn t CLEANUP(txn_finish) = {0};
         const uint64_t end = schema_stripe_end(f[i].block);
         for (; i < written->len && f[i].block < end; i++)
             txn_version(&t, KEY(schema_block_key(c, f[i].block, v->shards)), f[i].version);

@@ -437,6 +437,9 @@ static int store_buffer(struct vnode *vn, const struct buffer *b, bool complete)
                 choose_place(vn->v, &n, b);
             a.one = (tries == 0 && one) || fits_one(vn->v, &n, b);
             plan_record(vn, &n, tries, &a);
+            /* It may be committed twice, so a setattr must follow by itself. */
+            if (a.record && !a.one)
+                vn->along = NULL;
             a.overlaps =
                 tries == 0; /* a loss in `overlap` costs all blocks, so it must not recur */
             rc = prepare(vn, &n, &a);

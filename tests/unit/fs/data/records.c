@@ -207,4 +207,35 @@ TEST(a_record_is_sent_in_pieces_again_if_there_is_no_room_for_one_transaction)
     end();
 }
 
+static unsigned chmods_seen;
+
+/* The second mount counts the first one's chmod, and undoes it. */
+static void write_same_record_and_undo_chmod(void)
+{
+    struct volume_attr a;
+    write_same_record();
+    T_OK(volume_getattr(w.p.b.v, w.p.ino, &a));
+    if ((a.mode & 0777) != 0604)
+        return;
+    chmods_seen++;
+    a.mode = 0640;
+    T_OK(volume_setattr(w.p.b.v, w.p.ino, &root, VOLUME_MODE, &a, &a));
+}
+
+TEST(a_chmod_that_flushes_a_record_takes_effect_once_although_the_record_is_sent_twice)
+{
+    struct volume_attr a = {.mode = 0604};
+    begin(MIB(1));
+    w.change = write_same_record_and_undo_chmod;
+    w.first = 1;
+    w.last = 50;
+    put_many(w.p.f, w.byte, RECORD, w.off);
+    fake_before_write_by(w.p.a.client, w.writer, before_write, NULL);
+    T_OK(volume_setattr(w.p.a.v, w.p.ino, &root, VOLUME_MODE, &a, &a));
+    fake_before_write(w.p.a.client, 0, NULL, NULL);
+    w.change();
+    assert_int_equal(chmods_seen, 1);
+    end();
+}
+
 T_MAIN()
