@@ -9,8 +9,10 @@
 
 /* What comes before an ending, if it is no mount point: a directory of the system, or a part of a list. */
 #define NO_MOUNT_POINT                                                                             \
-    "^/(usr(/local|/share)?|var(/lib)?|etc|dev|run)$|"                                             \
-    "^((/usr)?/(s?bin|lib(32|64|exec)?|include)|/proc|/sys)(/|$)|:(/|$)"
+    "^/(usr|var(/lib)?|etc|dev|run)$|"                                                             \
+    "^((/usr)?/(s?bin|lib(32|64|exec)?|include)|/proc|/sys)(/|$)|[:;](/|$)"
+/* A cluster may be mounted on /usr/local, but these paths are in almost every PATH. */
+#define LOCAL_PROGRAMS "^/usr/local/s?bin([:;]|$)"
 
 void input_privacy_finish(struct input_privacy *p)
 {
@@ -64,15 +66,16 @@ struct glob_observer input_privacy_observer(struct input_privacy *p)
     return (struct glob_observer){needs, p};
 }
 
-/* A path with a colon may be a list, such as PATH. */
-static void add_members(GPtrArray *paths)
+/* A word with a colon may be one path, or a list such as PATH. */
+static void add_named(GPtrArray *paths, const char *command)
 {
-    for (guint i = 0, n = paths->len; i < n; i++) {
-        g_auto(GStrv) members = g_strsplit(paths->pdata[i], ":", 0);
-        for (char **member = members; *member && members[1]; member++)
-            if (**member == '/')
-                g_ptr_array_add(paths, g_strdup(*member));
-    }
+    g_autofree char *apart = g_strdup(command);
+    for (char *colon = apart; (colon = strchr(colon, ':')); colon++)
+        if (!g_str_has_prefix(colon, "://"))
+            *colon = ';';
+    g_ptr_array_extend_and_steal(paths, spec_command_paths(command));
+    if (strcmp(apart, command) != 0)
+        g_ptr_array_extend_and_steal(paths, spec_command_paths(apart));
 }
 
 GPtrArray *input_privacy_paths(const struct spec *s)
@@ -83,13 +86,12 @@ GPtrArray *input_privacy_paths(const struct spec *s)
         g_ptr_array_add(paths, g_strdup(((const struct spec_file *)s->files->pdata[i])->path));
     for (size_t i = 0; i < ARRAY_LEN(commands); i++)
         if (commands[i] && *commands[i] != '@')
-            g_ptr_array_extend_and_steal(paths, spec_command_paths(commands[i]));
+            add_named(paths, commands[i]);
     for (guint i = 0; i < s->env->len; i++) {
         g_autofree char *word = g_shell_quote(s->env->pdata[i]); /* one path, or several words */
-        g_ptr_array_extend_and_steal(paths, spec_command_paths(s->env->pdata[i]));
-        g_ptr_array_extend_and_steal(paths, spec_command_paths(word));
+        add_named(paths, s->env->pdata[i]);
+        add_named(paths, word);
     }
-    add_members(paths);
     return paths;
 }
 
@@ -129,10 +131,11 @@ static char *fixed_part(const char *path)
 /* False: no ending names more than the root. */
 static bool add_endings(struct input_privacy *p, const struct volume_caller *who, const char *path)
 {
+    const bool is_of_system = g_regex_match_simple(LOCAL_PROGRAMS, path, G_REGEX_RAW, 0);
     const char *ending = path;
     for (; ending && !p->error && !p->closed; ending = strchr(ending + 1, '/')) {
         g_autofree char *before = g_strndup(path, (gsize)(ending - path));
-        if (g_regex_match_simple(NO_MOUNT_POINT, before, G_REGEX_RAW, 0))
+        if (is_of_system || g_regex_match_simple(NO_MOUNT_POINT, before, G_REGEX_RAW, 0))
             (void)add_path(p, who, ending, false); /* What is closed itself still counts. */
         else if (add_path(p, who, ending, ending != path))
             break;

@@ -190,8 +190,10 @@ TEST(a_directory_of_the_system_is_not_taken_for_one_of_the_cluster)
     assert_false(runs_in_private(&g, "input: /in\nmap: sort -T /var/tmp\n"));
     assert_false(runs_in_private(
         &g, "input: /in\nenv: PATH=/usr/local/bin:/usr/lib/go/bin:/usr/bin:/bin\nmap: cat\n"));
+    assert_false(runs_in_private(&g, "input: /in\nmap: PATH='/usr/bin:/usr/local/bin:/bin' cat\n"));
     assert_true(runs_in_private(&g, "input: /in\nmap: echo /var/lib/kv/bin\n"));
     assert_true(runs_in_private(&g, "input: /in\nmap: echo /usr/local/home/notes\n"));
+    assert_true(runs_in_private(&g, "input: /in\nmap: echo /usr/local/in/*\n"));
     rig_end(&g);
 }
 
@@ -201,6 +203,9 @@ TEST(each_path_of_a_list_counts)
     begin(&g);
     assert_true(runs_in_private(&g, "input: /in\nenv: F=/mnt/kv/home/notes:/none\nmap: cat\n"));
     assert_true(runs_in_private(&g, "input: /in\nenv: F=/none:/mnt/kv/in\nmap: cat\n"));
+    assert_true(runs_in_private(&g, "input: /in\nenv: F=.:/mnt/kv/in\nmap: cat\n"));
+    assert_true(runs_in_private(&g, "input: /in\nmap: F=\"$F:/mnt/kv/in\" cat\n"));
+    assert_false(runs_in_private(&g, "input: /in\nmap: echo http://host/in\n"));
     rig_end(&g);
 }
 
