@@ -37,7 +37,7 @@ void await_applied(struct client *c, uint64_t deadline_ns, const char *change,
     struct errmsg msg;
 
     /* The log of any later leader has the change, too. */
-    if (members_ask(c, deadline_ns, &members, &msg) < 0) {
+    if (members_ask(c, MAX(deadline_ns, clock_deadline(ASK_MS)), &members, &msg) < 0) {
         (void)ctl_error("warning: the nodes cannot be asked about %s: %s", change, msg.text);
         return;
     }

@@ -204,7 +204,9 @@ static int mark(struct drain *d)
 {
     for (;;) {
         struct errmsg msg = {""};
-        int err = members_change(d->client, MEMBER_DRAIN, d->node, "", d->deadline_ns, &msg);
+        /* The wait before may have used up the time. */
+        uint64_t until_ns = MAX(d->deadline_ns, clock_mono_ns() + ASK_MS * UINT64_C(1000000));
+        int err = members_change(d->client, MEMBER_DRAIN, d->node, "", until_ns, &msg);
         d->marked = err == 0;
         if (err == 0)
             return CTL_OK;

@@ -7,6 +7,7 @@
 #include "cluster/base/search.h"
 
 #define ASK_MS   3000
+#define LATE_MS  100
 #define PAUSE_US 100000
 
 void members_finish(struct members *m)
@@ -94,7 +95,8 @@ static int members_ask_leader(struct client *c, uint64_t deadline_ns, ask_fn *as
     unsigned n = client_nodes(c, ids, NODES_MAX), at = 0;
     struct errmsg why = {"an election may be under way"};
     /* A caller that repeats a refused request is late for its last attempt, and must still hear the reason. */
-    const uint64_t end_ns = MAX(deadline_ns, clock_deadline(ASK_MS));
+    const bool is_late = deadline_ns < clock_deadline(LATE_MS);
+    const uint64_t end_ns = is_late ? clock_deadline(ASK_MS) : deadline_ns;
     for (uint64_t now; (now = clock_mono_ns()) < (at < n || hint ? end_ns : deadline_ns);) {
         unsigned ms = (unsigned)MIN((end_ns - now) / 1000000 + 1, ASK_MS);
         uint32_t node = hint ? hint : ids[at++ % n];

@@ -2,7 +2,7 @@
 /*
  * members.h - asks a cluster which nodes belong to it, and asks its leader to change that.
  *
- * Both find the leader themselves: node by node, following the hints. However close the deadline is, they get
+ * Both find the leader themselves: node by node, following the hints. If the deadline has all but passed, they get
  * up to three seconds for one round.
  */
 #pragma once
