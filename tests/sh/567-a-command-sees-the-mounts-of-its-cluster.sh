@@ -22,6 +22,11 @@ chmod 777 mnt/dir
 job_prints "r - w w" mounts "$(rights_at "$T/mnt/in" "$T/other/in" /opt/second/dir /opt/part)"
 umount /opt/part || fail "unmount the part"
 
+say "a guest mount never names its cluster, so no task waits for it"
+ctl cert add desk --subtree /dir >/dev/null && guest_mount desk || fail "mount a guest"
+job_prints text guest "grep -v $T/desk/never/seen"
+! grep 'task waits job=guest' n1.log && unmount "$T/desk" || fail "the task has waited"
+
 say "mounts that hang"
 mkdir /srv/other && mount --bind other /srv/other || fail "mount the other store in a hidden place"
 second=$(mount_pid /opt/second) && stopped="$(server_of "$second") $(server_pid "$T/other")" || fail "no raftfs"

@@ -173,7 +173,7 @@ static void await_answer(struct raftfs *r, const char *heading, uint64_t began)
     const int rc = ask_wait(r->question, began + (r->is_silent ? AGAIN_MS : ANSWER_MS));
     if (rc == 0)
         r->is_ours = g_str_has_prefix(r->question->text.text, heading);
-    r->is_known |= rc == 0;
+    r->is_known |= rc == 0 || rc == -ERR_DENIED; /* such as a guest: waiting would not help */
     r->due_ms = rc == 0 ? UINT64_MAX : clock_mono_ms() + PAUSE_MS;
     r->is_silent = rc == -ERR_TIMEOUT;
     r->is_awaited = false;

@@ -12,20 +12,23 @@
 struct absence {
     uint64_t since_ms, wanted_ms;
     uint64_t trigger_ms; /* when the next one is due */
+    uint64_t table;      /* late_mounts.tables when it was last wanted */
 };
 
 struct late_mounts {
     GPtrArray *idle;      /* the mount points that have only autofs */
     GPtrArray *missing;   /* the others that the boot mounts */
     GHashTable *absences; /* by path */
+    uint64_t tables;      /* how many it has taken */
 };
 
 struct late_mounts *late_mounts_create(void)
 {
     struct late_mounts *l = g_new(struct late_mounts, 1);
-    *l = (struct late_mounts){g_ptr_array_new_with_free_func(g_free),
-                              g_ptr_array_new_with_free_func(g_free),
-                              g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free)};
+    *l = (struct late_mounts){.idle = g_ptr_array_new_with_free_func(g_free),
+                              .missing = g_ptr_array_new_with_free_func(g_free),
+                              .absences =
+                                  g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free)};
     return l;
 }
 
@@ -68,6 +71,7 @@ void late_mounts_take_table(struct late_mounts *l, struct libmnt_table *mounts)
 {
     struct libmnt_table *fstab = mnt_new_table();
     struct libmnt_iter *iter = mnt_new_iter(MNT_ITER_FORWARD);
+    l->tables++;
     g_ptr_array_set_size(l->idle, 0);
     g_ptr_array_set_size(l->missing, 0);
     if (fstab && iter && mnt_table_parse_fstab(fstab, NULL) == 0)
@@ -87,16 +91,17 @@ static bool names(const char *commands, const char *path)
     return g_regex_match_simple(pattern, commands, G_REGEX_RAW, 0);
 }
 
-/* If no attempt has wanted it for long, it may have been there meanwhile. */
+/* If no attempt has wanted it for long, and the machine's mounts have changed, it may have been there meanwhile. */
 static struct absence *note_absence(struct late_mounts *l, const char *path, uint64_t now)
 {
     struct absence *a = g_hash_table_lookup(l->absences, path);
-    if (!a || now - a->wanted_ms > LATE_NAMED_MS) {
+    if (!a || (now - a->wanted_ms > LATE_NAMED_MS && a->table != l->tables)) {
         a = g_new(struct absence, 1);
         *a = (struct absence){.since_ms = now};
         g_hash_table_insert(l->absences, g_strdup(path), a);
     }
     a->wanted_ms = now;
+    a->table = l->tables;
     return a;
 }
 

@@ -59,18 +59,21 @@ static int create_network(struct answer *a)
     return no < 0 ? view_error(&a->body.text, what, no) : 0;
 }
 
-/* Copies the line of a file in the mount's .raftfs that begins with "cluster ". */
-static bool find_cluster_line(const char *mount, const char *name, struct errmsg *ret)
+/* Copies the line of a file in the mount's .raftfs that begins with "cluster ". -ERR_DENIED: the mount has answered,
+ * but does not show that file. */
+static int find_cluster_line(const char *mount, const char *name, struct errmsg *ret)
 {
     g_autofree char *path = g_build_filename(mount, ".raftfs", name, NULL);
     char text[sizeof ret->text] = "\n";
     int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0 && (errno == ENOENT || errno == EACCES))
+        return -ERR_DENIED;
     const bool was_read = fd >= 0 && read(fd, text + 1, sizeof text - 2) > 0;
     close_fd(&fd);
     const char *line = was_read ? strstr(text, "\ncluster ") : NULL;
     if (line)
         g_strlcpy(ret->text, line + 1, sizeof ret->text);
-    return line != NULL;
+    return line ? 0 : -ERR_NOT_FOUND;
 }
 
 /* An open file would let an unmount fail, but not in a private copy of the mount. A mount of 0.7.0 names
@@ -79,9 +82,10 @@ static int read_cluster(const char *mount, struct errmsg *text)
 {
     if (geteuid() == 0 || namespaces_own_user() == 0)
         (void)!namespaces_own_mounts(false);
-    if (find_cluster_line(mount, "restarts", text) || find_cluster_line(mount, "status", text))
-        return 0;
-    return errmsg_set(text, -ERR_NOT_FOUND, "%s does not name its cluster", mount);
+    int rc = find_cluster_line(mount, "restarts", text);
+    if (rc < 0)
+        rc = find_cluster_line(mount, "status", text);
+    return rc < 0 ? errmsg_set(text, rc, "%s does not name its cluster", mount) : 0;
 }
 
 /* -EINVAL: in a chroot, whose root is no mount. */

@@ -12,16 +12,21 @@
 #define RAFTFS AUTOFS "3 2 0:41 / /no/kv rw - fuse.raftfs /c.conf rw,user_id=0\n"
 #define NAMES  "sh /no/kv/s.sh"
 
-static struct late_mounts *create(const char *fstab, const char *mountinfo)
+static void take_table(struct late_mounts *l, const char *fstab, const char *mountinfo)
 {
     g_autofree char *path = g_build_filename(t_tmpdir(), "table", NULL);
     assert_true(g_file_set_contents(path, mountinfo, -1, NULL));
     struct libmnt_table *mounts = mnt_new_table_from_file(path);
     assert_true(g_file_set_contents(path, fstab, -1, NULL));
     T_OK(setenv("LIBMOUNT_FSTAB", path, 1));
-    struct late_mounts *l = late_mounts_create();
     late_mounts_take_table(l, mounts);
     mnt_unref_table(mounts);
+}
+
+static struct late_mounts *create(const char *fstab, const char *mountinfo)
+{
+    struct late_mounts *l = late_mounts_create();
+    take_table(l, fstab, mountinfo);
     return l;
 }
 
@@ -62,12 +67,21 @@ TEST(all_attempts_share_one_wait_which_is_longer_if_they_name_the_automount)
     late_mounts_destroy(l);
 }
 
-TEST(the_wait_begins_anew_after_an_answer_or_a_long_pause)
+TEST(long_tasks_do_not_wait_again_for_a_mount_that_stays_away)
+{
+    struct late_mounts *l = create(LINE, ROOT);
+    assert_non_null(late_mounts_find_missing(l, NAMES, 0));
+    assert_null(late_mounts_find_missing(l, NAMES, 3 * LATE_NAMED_MS));
+    late_mounts_destroy(l);
+}
+
+TEST(the_wait_begins_anew_if_the_mount_has_answered_or_may_have_been_there)
 {
     struct late_mounts *l = create(LINE, AUTOFS);
     assert_non_null(late_mounts_find_missing(l, NAMES, 0));
     late_mounts_forget(l, "/no/kv");
     assert_non_null(late_mounts_find_missing(l, NAMES, LATE_NAMED_MS));
+    take_table(l, LINE, AUTOFS);
     assert_non_null(late_mounts_find_missing(l, NAMES, 2 * LATE_NAMED_MS + 1));
     late_mounts_destroy(l);
 }
@@ -75,4 +89,5 @@ TEST(the_wait_begins_anew_after_an_answer_or_a_long_pause)
 T_MAIN(T(without_autofs_only_commands_that_name_the_mount_point_wait),
        T(only_a_mount_of_a_cluster_that_can_come_is_waited_for),
        T(all_attempts_share_one_wait_which_is_longer_if_they_name_the_automount),
-       T(the_wait_begins_anew_after_an_answer_or_a_long_pause))
+       T(long_tasks_do_not_wait_again_for_a_mount_that_stays_away),
+       T(the_wait_begins_anew_if_the_mount_has_answered_or_may_have_been_there))
