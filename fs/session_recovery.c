@@ -26,6 +26,7 @@ struct session_recovery {
 struct file_verdict {
     struct vnode *vn;
     bool keeps_locks;
+    bool owes_pages; /* the kernel may have dirty ones from under a lock that is gone */
     enum buffer_verdict buffers;
 };
 
@@ -42,7 +43,20 @@ static uint64_t last_of(const GArray *sessions)
     return g_array_index(sessions, uint64_t, sessions->len - 1);
 }
 
+static bool is_unguarded(const struct attempt *a, const struct vnode *vn)
+{
+    return g_array_binary_search(a->unguarded, &vn->ino, compare_u64, NULL);
+}
+
 /* --- applying a verdict --- */
+
+/* Their WRITEs wait for the end of the suspension, or are yet to come, so no buffer has them. */
+static void refuse_pages(struct vnode *vn)
+{
+    pthread_mutex_lock(&vn->lock);
+    vnode_lose_lock(vn);
+    pthread_mutex_unlock(&vn->lock);
+}
 
 static void drop_locks(struct vnode *vn)
 {
@@ -95,10 +109,11 @@ static void apply(struct session_recovery *r, const struct attempt *a)
                   session);
     for (guint i = 0; i < a->files->len; i++) {
         const struct file_verdict *f = &g_array_index(a->files, struct file_verdict, i);
-        const bool is_discarded =
-            a->failure || g_array_binary_search(a->unguarded, &f->vn->ino, compare_u64, NULL);
+        const bool is_discarded = a->failure || is_unguarded(a, f->vn);
         if (is_discarded || (f->buffers == BUFFERS_LOST && f->vn->had_buffers))
             core_note_session_loss(r->v, session);
+        if (f->owes_pages)
+            refuse_pages(f->vn);
         if (!f->keeps_locks)
             drop_locks(f->vn);
         vnode_apply_verdict(f->vn, session, is_discarded ? BUFFERS_LOST : f->buffers);
@@ -133,7 +148,7 @@ static int take_over_locks(struct attempt *a, uint64_t session)
 
     for (guint i = 0; i < a->files->len; i++) {
         struct file_verdict *f = &g_array_index(a->files, struct file_verdict, i);
-        int rc = locks_take_over(f->vn, from, session, a->unguarded);
+        int rc = locks_take_over(f->vn, from, session, a->unguarded, &f->owes_pages);
         if (rc && rc != -ENOLCK && rc != -EIO)
             return rc;
         f->keeps_locks = rc == 0;

@@ -259,6 +259,13 @@ static int64_t write_direct(const struct request *r, struct handle *h, const cha
     return n;
 }
 
+static int64_t buffer_page(struct request *r, struct handle *h, const char *p, size_t size,
+                           uint64_t off)
+{
+    locks_note_buffered_page(r->d->volume, volume_file_ino(h->file));
+    return volume_buffer_page(h->file, p, size, off);
+}
+
 static void op_write(fuse_req_t req, fuse_ino_t ino, const char *p, size_t size, off_t off,
                      struct fuse_file_info *fi)
 {
@@ -283,7 +290,7 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *p, size_t size,
         if (is_direct(fi))
             n = write_direct(&r, h, p, size, (uint64_t)off, fi->flags & O_APPEND);
         else if (fi->writepage && dirty_pages_may_buffer(ino))
-            n = volume_buffer_page(h->file, p, size, (uint64_t)off);
+            n = buffer_page(&r, h, p, size, (uint64_t)off);
         else
             n = volume_write_piece(h->file, p, size, (uint64_t)off, fi->writepage ? NULL : &r.who);
         if (n != (int64_t)size)

@@ -95,20 +95,17 @@ static int pay(void *daemon, fs_ino locked, const struct lock_debt *debt)
     return barrier_pay(d->barrier, debt);
 }
 
-static bool list_files(void *daemon, fs_ino locked, const struct lock_debt *debt, GArray *ret)
+static bool list_files(void *daemon, const struct lock_debt *debt, GArray *ret)
 {
     const struct daemon *d = daemon;
 
-    if (!barrier_list_files(d->barrier, debt, ret))
-        return false;
-    if (debt->has_pages && !dirty_pages_prove_clean(locked))
-        g_array_append_val(ret, locked);
-    return true;
+    return barrier_list_files(d->barrier, debt, ret);
 }
 
 void locks_start_paying(struct daemon *d)
 {
-    locks_set_debtor(d->volume, (struct lock_debtor){pay, list_files, d, slot_park});
+    locks_set_debtor(d->volume,
+                     (struct lock_debtor){pay, list_files, dirty_pages_prove_clean, d, slot_park});
 }
 
 /* --- requests --- */

@@ -28,9 +28,10 @@ void lockers_restore(struct volume *v); /* takes over those in volume.saved */
 /* Moves the locks on a suspended file from these sessions (uint64_t; NULL: none) to `to`. 0: its owners have all
  * that they were granted; -ENOLCK: they have none; or an error of the cluster. It may be repeated.
  * If a debt is no longer guarded, its files are appended to ret_unguarded (fs_ino), and their buffers must not be stored.
- * It is -ENOLCK too if that debt has other changes than buffers. */
+ * It is -ENOLCK too if that debt has a change that is still running. *ret_owes_pages: that debt may also have dirty pages
+ * of this file, which must be refused. */
 NODISCARD int locks_take_over(struct vnode *vn, const GArray *from, uint64_t to,
-                              GArray *ret_unguarded);
+                              GArray *ret_unguarded, bool *ret_owes_pages);
 
 /* --- lock_delegation.c --- */
 NODISCARD int delegations_start(struct volume *v); /* -EAGAIN */
@@ -41,8 +42,9 @@ struct lock_debtor {
     int (*pay)(void *ctx, fs_ino locked, const struct lock_debt *debt); /* 0 or -EINTR */
     /* Appends the files that have unstored writes of the debt (fs_ino). False: it also has a change that is still
      * running, or in doubt. It sends no request to the cluster. */
-    bool (*list_files)(void *ctx, fs_ino locked, const struct lock_debt *debt, GArray *ret);
-    void *ctx; /* outlives the volume */
+    bool (*list_files)(void *ctx, const struct lock_debt *debt, GArray *ret);
+    bool (*prove_clean)(fs_ino locked); /* true: the kernel has no owed page that is dirty */
+    void *ctx;                          /* outlives the volume */
     /* Around a wait for another thread's payment of pages, which needs the mount's workers. It may be NULL. */
     void (*park)(bool on);
 };
@@ -52,6 +54,8 @@ void locks_set_debtor(struct volume *v, struct lock_debtor debtor);
  * may_take: it takes a delegation if no other mount has or awaits a lock. False: the caller must pay. */
 bool locks_defer(struct volume *v, fs_ino ino, const struct lock_debt *debt, bool may_take);
 struct lock_debt locks_deferred(struct volume *v, fs_ino ino); /* what is left to it so far */
+/* Before volume_buffer_page: the file's buffer then counts among the pages of a debt. */
+void locks_note_buffered_page(struct volume *v, fs_ino ino);
 /* With vnode.lock held. A debt counts as a lock when the session ends. */
 bool vnode_has_debt(const struct vnode *vn);
 

@@ -19,9 +19,10 @@ struct lock_delegation {
     bool busy;  /* atomic, changed with vnode.lock: a thread writes the row, and the others wait */
     bool given; /* vnode.lock: it is committed, and the list is newer than the row */
     bool due;   /* delegations.lock: to be returned at once */
-    bool is_handed_over;   /* delegations.lock: to the payers; or there is no debtor yet */
-    struct lock_debt debt; /* vnode.lock */
-    _Atomic bool has_debt; /* the same, for the thread that returns them */
+    bool is_handed_over;     /* delegations.lock: to the payers; or there is no debtor yet */
+    struct lock_debt debt;   /* vnode.lock */
+    bool has_buffered_pages; /* at any time of its life; guarded by vnode.lock */
+    _Atomic bool has_debt;   /* the same, for the thread that returns them */
     struct cache_ask ask;
     struct promise promise;
     uint64_t used_ns;               /* atomic */
@@ -190,11 +191,36 @@ static int pay_debt(struct vnode *vn)
     return 0;
 }
 
-bool lock_delegation_list_owed(struct vnode *vn, GArray *ret)
+void locks_note_buffered_page(struct volume *v, fs_ino ino)
+{
+    struct vnode *vn CLEANUP(vnode_put) = vnode_find(v, ino);
+    if (!vn)
+        return;
+    pthread_mutex_lock(&vn->lock);
+    if (vn->locks && vn->locks->delegation)
+        vn->locks->delegation->has_buffered_pages = true;
+    pthread_mutex_unlock(&vn->lock);
+}
+
+/* A payment may have moved them there. What else the buffer has was written after the unlock, which flushed it. */
+static bool buffer_may_have_pages(struct vnode *vn)
+{
+    pthread_mutex_lock(&vn->lock);
+    const bool may =
+        vnode_has_debt(vn) && vn->locks->delegation->has_buffered_pages && vnode_is_buffered(vn);
+    pthread_mutex_unlock(&vn->lock);
+    return may;
+}
+
+bool lock_delegation_list_owed(struct vnode *vn, GArray *ret, bool *ret_owes_pages)
 {
     const struct lock_debtor *debtor = &vn->v->delegations->debtor;
     const struct lock_debt debt = debt_of(vn);
-    return debt.scope == DEBT_NONE || debtor->list_files(debtor->ctx, vn->ino, &debt, ret);
+    const bool is_all = debt.scope == DEBT_NONE || debtor->list_files(debtor->ctx, &debt, ret);
+    *ret_owes_pages = debt.has_pages && !debtor->prove_clean(vn->ino);
+    if (*ret_owes_pages || (debt.has_pages && buffer_may_have_pages(vn)))
+        g_array_append_val(ret, vn->ino);
+    return is_all;
 }
 
 GArray *lock_delegation_move(struct vnode *vn, uint64_t session)

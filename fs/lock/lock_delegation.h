@@ -60,8 +60,9 @@ void lock_delegation_resolve(struct vnode *vn, GArray *list, uint64_t session);
 /* With vnode.lock held, in a recovery: gives a delegation that has a debt to this session. Returns its list, which the
  * caller changes and saves. The row must follow. */
 GArray *lock_delegation_move(struct vnode *vn, uint64_t session);
-/* lock_debtor.list_files, for the debt of this file's locks. */
-bool lock_delegation_list_owed(struct vnode *vn, GArray *ret);
+/* lock_debtor.list_files, for the debt of this file's locks. It includes this file if its pages are unstored.
+ * *ret_owes_pages: some may still be in the kernel. */
+bool lock_delegation_list_owed(struct vnode *vn, GArray *ret, bool *ret_owes_pages);
 
 /* After the row was read for a lock or unlock: whether to take a delegation with the next write. Never while
  * the row lists waiters. */

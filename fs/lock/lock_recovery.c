@@ -71,8 +71,10 @@ static int take_over_once(struct vnode *vn, const GArray *from, uint64_t to)
     return rc ? rc : locks_write(vn->v, vn->ino, &l, to, NULL);
 }
 
-int locks_take_over(struct vnode *vn, const GArray *from, uint64_t to, GArray *ret_unguarded)
+int locks_take_over(struct vnode *vn, const GArray *from, uint64_t to, GArray *ret_unguarded,
+                    bool *ret_owes_pages)
 {
+    *ret_owes_pages = false;
     pthread_mutex_lock(&vn->lock);
     int rc = vnode_has_lockers(vn) || vnode_has_debt(vn);
     pthread_mutex_unlock(&vn->lock);
@@ -85,5 +87,5 @@ int locks_take_over(struct vnode *vn, const GArray *from, uint64_t to, GArray *r
     pthread_mutex_unlock(&vn->lock);
     if (vn->never_linked) /* the recovery loses such a file alone */
         return rc;
-    return lock_delegation_list_owed(vn, ret_unguarded) ? rc : -ENOLCK;
+    return lock_delegation_list_owed(vn, ret_unguarded, ret_owes_pages) ? rc : -ENOLCK;
 }

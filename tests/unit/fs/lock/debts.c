@@ -7,7 +7,7 @@
 /* The first mount has w.f open, and has buffered "new" over its "old" under a lock on `guard`. */
 static struct pair w;
 static struct volume_file *guard;
-static _Atomic bool may_pay, has_running_change;
+static _Atomic bool may_pay, has_running_change, has_dirty_pages;
 
 static int pay(void *ctx UNUSED, fs_ino locked UNUSED, const struct lock_debt *debt UNUSED)
 {
@@ -17,12 +17,16 @@ static int pay(void *ctx UNUSED, fs_ino locked UNUSED, const struct lock_debt *d
     return 0;
 }
 
-static bool list_files(void *ctx UNUSED, fs_ino locked UNUSED, const struct lock_debt *debt UNUSED,
-                       GArray *ret)
+static bool list_files(void *ctx UNUSED, const struct lock_debt *debt UNUSED, GArray *ret)
 {
     if (inode_has_buffers(w.a.v, w.ino))
         g_array_append_val(ret, w.ino);
     return !has_running_change;
+}
+
+static bool prove_clean(fs_ino locked UNUSED)
+{
+    return !has_dirty_pages;
 }
 
 static int lock(struct mount *m, int type)
@@ -40,12 +44,13 @@ static bool defer(bool may_take)
 static void begin(void)
 {
     mounts_recover = true;
-    may_pay = has_running_change = false;
+    may_pay = has_running_change = has_dirty_pages = false;
     w = patient_pair();
     w.ino = saved(&w.a, "old");
     w.f = open_file(w.a.v, w.ino, O_RDWR);
     guard = create_file(w.a.v, "lock", O_RDWR);
-    locks_set_debtor(w.a.v, (struct lock_debtor){.pay = pay, .list_files = list_files});
+    locks_set_debtor(w.a.v, (struct lock_debtor){
+                                .pay = pay, .list_files = list_files, .prove_clean = prove_clean});
     T_OK(lock(&w.a, F_RDLCK));
     put(w.f, "new", 0);
 }
@@ -185,6 +190,66 @@ TEST(so_does_a_lost_lock_beside_a_debt)
     begin();
     T_EVENTUALLY(defer(true));
     T_ERRNO(EIO, write_unrelated_file_and_lose_lock());
+    end();
+}
+
+static void begin_with_debt_of_pages(void)
+{
+    begin_with_debt();
+    T_OK(volume_fsync(w.f));
+    T_OK(volume_fsync(guard));
+    T_OK(lock(&w.a, F_WRLCK));
+    const struct lock_debt debt = lock_debt_of_pages(clock_mono_ns());
+    T_EVENTUALLY(locks_defer(w.a.v, volume_file_ino(guard), &debt, true));
+    T_OK(lock(&w.a, F_UNLCK));
+}
+
+TEST(dirty_pages_are_refused_if_another_mount_has_had_the_lock_meanwhile)
+{
+    begin_with_debt_of_pages();
+    has_dirty_pages = true;
+    T_OK(write_unrelated_file_and_lose_lock());
+    assert_int_equal(volume_write(guard, "page", 4, 0, NULL), -EIO);
+    end();
+}
+
+TEST(so_they_are_if_the_whole_recovery_fails)
+{
+    begin_with_debt_of_pages();
+    has_dirty_pages = has_running_change = true;
+    T_ERRNO(EIO, write_unrelated_file_and_lose_lock());
+    assert_int_equal(volume_write(guard, "page", 4, 0, NULL), -EIO);
+    end();
+}
+
+TEST(dirty_pages_are_stored_if_nobody_has_taken_the_lock)
+{
+    begin_with_debt_of_pages();
+    has_dirty_pages = true;
+    fake_time_out(w.a.client);
+    (void)make_file(w.a.v, FS_ROOT, "noticed");
+    assert_int_equal(volume_write(guard, "page", 4, 0, NULL), 4);
+    T_OK(volume_fsync(guard));
+    end();
+}
+
+TEST(a_lost_debt_of_clean_pages_spares_what_was_written_after_the_unlock)
+{
+    begin_with_debt_of_pages();
+    put(guard, "later", 0);
+    lose_lock_to_rival();
+    T_OK(volume_fsync(guard));
+    end();
+}
+
+TEST(pages_that_a_payment_has_buffered_are_lost_with_their_debt)
+{
+    begin_with_debt_of_pages();
+    locks_note_buffered_page(w.a.v, volume_file_ino(guard));
+    assert_int_equal(volume_buffer_page(guard, "page", 4, 0), 4);
+    lose_lock_to_rival();
+    T_ERRNO(EIO, volume_fsync(guard));
+    assert_string_equal(text_of(w.b.v, volume_file_ino(guard)), "");
     end();
 }
 
