@@ -274,6 +274,12 @@ TEST_WITH(a_saved_dependant_is_not_mistaken_for_a_later_process_with_its_id, set
     assert_int_equal(change(f.child), -EIO);
 }
 
+static bool shows_system_call(pid_t pid)
+{
+    g_autofree char *path = g_strdup_printf("/proc/%d/syscall", pid), *text = NULL;
+    return g_file_get_contents(path, &text, NULL, NULL);
+}
+
 /* A search would take the highest descriptor, and their offsets differ. */
 TEST(the_descriptor_of_a_waiting_call_is_duplicated_without_a_search)
 {
@@ -289,6 +295,10 @@ TEST(the_descriptor_of_a_waiting_call_is_duplicated_without_a_search)
     if (waiter == 0) {
         (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
         _exit(flock(low, LOCK_EX));
+    }
+    if (!shows_system_call(waiter)) {
+        end_process(waiter);
+        skip();
     }
     T_EVENTUALLY(caller_descriptor(waiter) == low);
     const int duplicate = process_duplicate_fd(waiter, waiter, st.st_ino, false);
