@@ -163,6 +163,8 @@ static int check_buffers(struct attempt *a, uint64_t session)
 {
     for (guint i = 0; i < a->files->len && !a->failure; i++) {
         struct file_verdict *f = &g_array_index(a->files, struct file_verdict, i);
+        if (is_unguarded(a, f->vn)) /* lost anyway; the next holder may have changed it */
+            continue;
         int rc = vnode_judge_buffers(f->vn, session, &f->buffers);
         if (rc)
             return rc;

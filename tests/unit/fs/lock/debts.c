@@ -177,6 +177,27 @@ TEST(nor_does_a_debt_that_is_lost)
     end();
 }
 
+TEST(not_even_if_the_next_holder_has_written_its_file)
+{
+    begin_with_debt();
+    struct volume_file *rivals = open_file(w.b.v, w.ino, O_RDWR);
+    struct volume_file *unrelated = create_file(w.a.v, "unrelated", O_RDWR);
+    T_OK(volume_fsync(unrelated));
+    put(unrelated, "text", 0);
+    fake_refuse_session(w.a.client, true);
+    fake_time_out(w.a.client);
+    T_OK(lock(&w.b, F_WRLCK));
+    put(rivals, "own", 0);
+    T_OK(volume_fsync(rivals));
+    fake_refuse_session(w.a.client, false);
+    T_OK(volume_fsync(unrelated));
+    T_ERRNO(EIO, volume_fsync(w.f));
+    assert_string_equal(text_of(w.b.v, w.ino), "own");
+    volume_file_close(unrelated);
+    volume_file_close(rivals);
+    end();
+}
+
 TEST(a_lost_debt_with_a_running_change_costs_all_buffers)
 {
     begin_with_debt();
