@@ -8,12 +8,14 @@
 #include <inttypes.h>
 #include "cluster/base/clock.h"
 #include "cluster/base/log.h"
+#include "cluster/base/thread.h"
 #include "fs/fuse/base/lock_fence.h"
 #include "fs/fuse/relay/unsynced_impl.h"
 
 /* The numbers of polls begin here, above those of the kernel and of failover.c. */
-#define FIRST_POLL (UINT64_C(3) << 62)
-#define POLL_MS    10
+#define FIRST_POLL     (UINT64_C(3) << 62)
+#define POLL_MS        10
+#define CANCEL_POLL_MS 50
 
 /* --- the writes of one handle --- */
 
@@ -465,6 +467,7 @@ static int probe_write_locks(const struct relay_call *c)
     void *handle;
     int r = 0;
 
+    u->is_probing = true;
     g_hash_table_iter_init(&all, u->handles);
     while (g_hash_table_iter_next(&all, &handle, NULL)) {
         const struct saved_guest_handle *h = handle;
@@ -475,9 +478,30 @@ static int probe_write_locks(const struct relay_call *c)
         const struct saved_writer *w = &g_array_index(due, struct saved_writer, i);
         r = probe(c, w->ino, w->handle, GUEST_FLUSH_NO_CLOSE);
     }
+    if (r >= 0)
+        u->probe_completed = began;
     if (r >= 0 && began > u->probe_outdated)
         u->probed_epoch = c->ask->epoch;
+    u->is_probing = false;
+    pthread_cond_broadcast(&u->probe_ended);
     return MIN(r, 0);
+}
+
+/* One thread probes for all, or the cost would be writers times locks. A probe that begins after this call is as good as
+ * the caller's own, even if a later lock outdates it. */
+static int await_lock_probe(const struct relay_call *c)
+{
+    struct relay_unsynced *u = c->u;
+    const uint64_t asked = u->clock;
+
+    while (u->probed_epoch != c->ask->epoch && u->probe_completed <= asked) {
+        if (!u->is_probing)
+            return probe_write_locks(c);
+        if (relay_is_cancelled(c->ask->cancel))
+            return -ERR_CANCELED;
+        (void)cond_wait_until(&u->probe_ended, &u->lock, clock_deadline(CANCEL_POLL_MS));
+    }
+    return 0;
 }
 
 /* Whatever ends the mount's locks also ends its binding. So they need one probe for each binding. */
@@ -493,7 +517,7 @@ int relay_call_send(struct relay_call *c)
             r = exchange(c);
         if (r != RELAY_OTHER_EPOCH)
             return r < 0 ? r : reopen_if_lost(c);
-        r = probe_write_locks(c);
+        r = await_lock_probe(c);
         if (r < 0)
             return r;
     }

@@ -31,6 +31,7 @@ struct relay_unsynced *relay_unsynced_create(struct relay_nodes *nodes, struct r
     u->saved = saved;
     u->marks = marks_create(saved);
     pthread_mutex_init(&u->lock, NULL);
+    pthread_cond_init(&u->probe_ended, NULL);
     relay_handles_init(u);
     u->top_listings = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
     u->fence = lost_locks_create_fence(u);
@@ -53,6 +54,7 @@ void relay_unsynced_destroy(struct relay_unsynced *u)
     g_hash_table_unref(u->top_listings);
     relay_handles_finish(u);
     marks_destroy(u->marks);
+    pthread_cond_destroy(&u->probe_ended);
     pthread_mutex_destroy(&u->lock);
     g_free(u);
 }

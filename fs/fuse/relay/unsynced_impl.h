@@ -49,10 +49,13 @@ struct relay_unsynced {
     struct losses losses;     /* whose next fsync fails, even if a write has reported the loss */
     uint64_t clock;  /* counts writes, rewrites, locks, and abandoned requests for their outcome */
     uint64_t polled; /* the clock at the last relay_unsynced_poll */
-    unsigned lost_locks;     /* the handles with `lock_lost` */
-    uint16_t probed_epoch;   /* of the binding under which all write locks were probed; or 0 */
-    uint64_t locks_probed;   /* the clock when that last began */
-    uint64_t probe_outdated; /* the clock at the last lock that it may have missed */
+    unsigned lost_locks;      /* the handles with `lock_lost` */
+    uint16_t probed_epoch;    /* of the binding under which all write locks were probed; or 0 */
+    uint64_t locks_probed;    /* the clock when that last began */
+    uint64_t probe_outdated;  /* the clock at the last lock that it may have missed */
+    uint64_t probe_completed; /* locks_probed of the last one that got through all locks */
+    bool is_probing;
+    pthread_cond_t probe_ended;
     struct recent_name names[RECENT_NAMES];
 };
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A guest's mount leaves its node for a planned stop. */
+#include "cluster/base/clock.h"
 #include "tests/unit/fs/guest/failover_t.h"
 
 static uint32_t leaving;    /* the node that the search must pass over */
@@ -275,6 +276,105 @@ TEST_WITH(without_a_next_node_the_lock_is_freed_and_a_restart_reports_it, set_up
     assert_false(is_locked());
     restart_process();
     expect_lost_lock(fh);
+}
+
+/* --- two writers after a move: the second comes while the first probes the lock --- */
+
+static struct {
+    pthread_t thread;
+    struct client_cancel cancel;
+    int result;
+    bool has_ended;
+} second;
+static unsigned probes;
+static int (*meanwhile)(void); /* the result is that of the first probe */
+
+static int relay_second(struct bytes request, struct enc *ret)
+{
+    struct enc body CLEANUP(enc_finish) = {0};
+    struct buf *reply CLEANUP(buf_unref) = NULL;
+    struct bytes answer;
+
+    (void)enc_room(&body, RELAY_HEAD);
+    enc_raw(&body, request.p, request.n);
+    struct relay_ask a = {.body = body.p, .len = request.n, .cancel = &second.cancel};
+    const int r = relay_unsynced_ask(unsynced, &a, &reply, &answer);
+    if (r < 0)
+        return -err_errno(r);
+    enc_raw(ret, answer.p, answer.n);
+    return 0;
+}
+
+static void *write_second(void *arg UNUSED)
+{
+    struct kernel k = {.unique = 1000000, .relay = relay_second};
+
+    second.result = k_write(&k, f, fh, "second");
+    enc_finish(&k.out);
+    return NULL;
+}
+
+static int join_second(void)
+{
+    if (!second.has_ended)
+        T_OK(pthread_join(second.thread, NULL));
+    second.has_ended = true;
+    return second.result;
+}
+
+static int add_second_writer(uint32_t node UNUSED, uint32_t opcode)
+{
+    if (opcode == FUSE_WRITE && !pthread_equal(pthread_self(), second.thread))
+        (void)join_second(); /* this network carries one message at a time */
+    if (opcode != FUSE_FLUSH || probes++ > 0)
+        return 0;
+    const struct timespec soon = clock_timespec(clock_wall_ns() + 100000000);
+    T_OK(pthread_create(&second.thread, NULL, write_second, NULL));
+    second.has_ended = pthread_timedjoin_np(second.thread, NULL, &soon) == 0;
+    return meanwhile ? meanwhile() : 0;
+}
+
+static int write_first(int (*during_probe)(void))
+{
+    T_OK(lock(fh, F_WRLCK));
+    move();
+    second = (typeof(second)){.cancel.fd = -1};
+    probes = 0;
+    meanwhile = during_probe;
+    intercept = add_second_writer;
+    return k_write(&program, f, fh, "first");
+}
+
+TEST_WITH(concurrent_writers_probe_a_moved_lock_once, set_up_parking, tear_down)
+{
+    T_OK(write_first(NULL));
+    T_OK(join_second());
+    assert_int_equal(probes, 1);
+}
+
+static int interrupt_second(void)
+{
+    __atomic_store_n(&second.cancel.fired, true, __ATOMIC_RELEASE);
+    (void)join_second();
+    return 0;
+}
+
+TEST_WITH(a_signal_ends_the_wait_for_another_writers_probe, set_up_parking, tear_down)
+{
+    T_OK(write_first(interrupt_second));
+    T_ERRNO(EINTR, join_second());
+}
+
+static int interrupt_first(void)
+{
+    return EINTR;
+}
+
+TEST_WITH(a_waiting_writer_takes_over_an_interrupted_probe, set_up_parking, tear_down)
+{
+    T_ERRNO(EINTR, write_first(interrupt_first));
+    T_OK(join_second());
+    assert_int_equal(probes, 2);
 }
 
 T_MAIN()
