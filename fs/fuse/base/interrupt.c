@@ -46,6 +46,14 @@ enum request_kind interrupt_classify(const struct fuse_in_header *h)
     return classes & OPCODE_CHANGES ? REQUEST_CHANGES : REQUEST_READS;
 }
 
+bool interrupt_is_kernels_own(const struct fuse_in_header *h)
+{
+    const struct fuse_write_in *in = (const void *)(h + 1);
+
+    return h->opcode == FUSE_RELEASE || h->opcode == FUSE_RELEASEDIR ||
+           (h->opcode == FUSE_WRITE && (in->write_flags & FUSE_WRITE_CACHE));
+}
+
 /* --- threads that have been let go --- */
 
 static pthread_mutex_t leaving_lock = PTHREAD_MUTEX_INITIALIZER;
@@ -144,5 +152,7 @@ enum verdict interrupt_judge(const struct caller_wait *w)
         return VERDICT_WAIT;
     if (w->unmounting)
         return VERDICT_ABORT;
+    if (w->is_kernels_own)
+        return VERDICT_WAIT;
     return w->interrupted || w->unread || flushes ? judge_by_state(w) : VERDICT_WAIT;
 }

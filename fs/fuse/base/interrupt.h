@@ -23,6 +23,9 @@ enum request_kind {
 };
 /* Call it once for each request, because the kind may depend on the thread's previous one. */
 enum request_kind interrupt_classify(const struct fuse_in_header *h);
+/* Whether the kernel sends it for itself, and never again: a release, or the WRITE of mapped pages. It may name the
+ * thread that has set it off, but must not end with that. */
+bool interrupt_is_kernels_own(const struct fuse_in_header *h);
 
 /* A request without a reply yet. */
 struct caller_wait {
@@ -30,6 +33,7 @@ struct caller_wait {
     enum request_kind kind;
     uint64_t ns;         /* so far */
     uint64_t stalled_ns; /* of a flush: since it has last advanced */
+    bool is_kernels_own;
     bool unbounded;      /* by its nature: for a lock, or a job */
     bool attempts;       /* but just now it waits for the cluster, not for a lock's holder */
     bool interrupted;    /* its INTERRUPT has come */

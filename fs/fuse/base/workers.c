@@ -34,6 +34,7 @@ void worker_watch(struct worker *w, void *request)
     pthread_mutex_lock(&w->pool->lock);
     w->request = request;
     w->kind = slot_kind();
+    w->is_kernels_own = interrupt_is_kernels_own(w->h);
     w->began_ns = w->advanced_ns = clock_mono_ns();
     w->aborted_ns = w->progress = 0;
     w->attempts = w->answered = false;
@@ -64,6 +65,7 @@ enum verdict worker_judge(struct worker *w)
                                      .kind = w->kind,
                                      .ns = now - w->began_ns,
                                      .stalled_ns = now - w->advanced_ns,
+                                     .is_kernels_own = w->is_kernels_own,
                                      .unbounded = w->unbounded,
                                      .attempts = w->attempts,
                                      .interrupted = w->interrupted,

@@ -29,6 +29,7 @@ struct worker {
     void *request; /* the back end's, while it is watched; or NULL */
     /* These begin again with worker_watch. */
     struct withdrawal withdrawal;
+    bool is_kernels_own;
     enum request_kind kind;
     bool unbounded;        /* as in struct caller_wait, */
     _Atomic bool attempts; /* .. and without the lock */

@@ -126,6 +126,37 @@ TEST(the_getattr_after_a_create_belongs_to_that_change)
     assert_int_equal(kind_of(FUSE_GETATTR), REQUEST_READS);
 }
 
+/* Of a thread that is gone, while all workers are busy. */
+static enum verdict orphan(uint32_t opcode, uint32_t write_flags, bool unmounting)
+{
+    const struct {
+        struct fuse_in_header h;
+        struct fuse_write_in in;
+    } request = {{.opcode = opcode, .pid = PID}, {.write_flags = write_flags}};
+
+    new_caller(CALLER_GONE);
+    return interrupt_judge(
+        &(struct caller_wait){.pid = PID,
+                              .kind = interrupt_classify(&request.h),
+                              .ns = HOUR * SECOND_NS,
+                              .is_kernels_own = interrupt_is_kernels_own(&request.h),
+                              .unread = true,
+                              .unmounting = unmounting});
+}
+
+TEST(only_an_unmount_ends_a_release)
+{
+    assert_int_equal(orphan(FUSE_RELEASE, 0, false), VERDICT_WAIT);
+    assert_int_equal(orphan(FUSE_RELEASEDIR, 0, false), VERDICT_WAIT);
+    assert_int_equal(orphan(FUSE_RELEASE, 0, true), VERDICT_ABORT);
+}
+
+TEST(the_write_of_mapped_pages_outlasts_the_thread_that_it_names)
+{
+    assert_int_equal(orphan(FUSE_WRITE, FUSE_WRITE_CACHE, false), VERDICT_WAIT);
+    assert_int_equal(orphan(FUSE_WRITE, 0, false), VERDICT_ABORT);
+}
+
 static void change(struct withdrawal *w UNUSED)
 {
     progress_begin_change();
