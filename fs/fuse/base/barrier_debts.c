@@ -156,11 +156,14 @@ static int await_teardown(const struct payment *p, uint32_t process)
     struct unlock_barrier *b = p->b;
     uint64_t active_ns = clock_mono_ns();
 
-    for (unsigned ms = 1; !is_unlocking(b, process); ms = MIN(ms + 1, CANCEL_POLL_MS)) {
+    for (unsigned ms = 1; writers_may_map(&b->writers, process) && !is_unlocking(b, process);
+         ms = MIN(ms + 1, CANCEL_POLL_MS)) {
+        /* Together they look once in a millisecond, or they would starve the closes that they wait for. */
+        const unsigned pause_ms = MAX(ms, b->teardown_waiters);
         pthread_mutex_unlock(&b->lock);
         const enum caller_teardown state = caller_teardown((pid_t)process);
         if (state != TEARDOWN_NONE)
-            g_usleep(ms * 1000UL);
+            g_usleep(pause_ms * 1000UL);
         pthread_mutex_lock(&b->lock);
         if (state == TEARDOWN_RUNS || writes_pages_for(b, process))
             active_ns = clock_mono_ns();
@@ -182,8 +185,10 @@ static int await_teardowns(const struct payment *p)
     if (!mappers)
         return 0;
     g_hash_table_iter_init(&all, mappers);
+    p->b->teardown_waiters++;
     while (r == 0 && g_hash_table_iter_next(&all, &process, NULL))
         r = await_teardown(p, GPOINTER_TO_UINT(process));
+    p->b->teardown_waiters--;
     return r;
 }
 

@@ -33,6 +33,10 @@ struct unlock_barrier {
     unsigned prune_at; /* so many writers */
     /* struct barrier_request. While the mount has locks: changes, WRITEs of mappings, and FLUSHes that unlock. */
     GQueue running;
+    GQueue sweep_waiters;   /* struct sweep_waiter, the oldest first */
+    uint64_t next_sweep_ns; /* while one runs: when another may begin all the same; else 0 */
+    pthread_cond_t swept;
+    unsigned teardown_waiters;
 };
 
 static inline bool request_writes_pages(const struct fuse_in_header *h)

@@ -34,12 +34,12 @@ struct caller_wait {
     uint64_t ns;         /* so far */
     uint64_t stalled_ns; /* of a flush: since it has last advanced */
     bool is_kernels_own;
-    bool unbounded;      /* by its nature: for a lock, or a job */
-    bool attempts;       /* but just now it waits for the cluster, not for a lock's holder */
-    bool interrupted;    /* its INTERRUPT has come */
-    bool unread;         /* all threads are busy, so none would read that */
-    bool crowded;        /* most are */
-    bool unmounting;     /* no more requests are read, not even the unlock that it needs */
+    bool unbounded;   /* by its nature: for a lock, or a job */
+    bool attempts;    /* but just now it waits for the cluster, not for a lock's holder */
+    bool interrupted; /* its INTERRUPT has come */
+    bool unread;      /* all threads are busy, so none would read that */
+    bool crowded;     /* most are */
+    bool unmounting;  /* no more requests are read, not even the unlock that it needs */
 };
 
 enum verdict {

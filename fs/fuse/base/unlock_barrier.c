@@ -2,11 +2,15 @@
 /* unlock_barrier.c - follows the kernel's requests, and decides what each unlock owes. barrier_debts.c pays. */
 #include <errno.h>
 #include "cluster/base/clock.h"
+#include "cluster/base/thread.h"
 #include "fs/fuse/base/barrier_impl.h"
 #include "fs/fuse/base/caller.h"
+#include "fs/fuse/base/caller_privilege.h"
 #include "fs/fuse/base/lock_fence.h"
 
 #define PRUNE_MIN 64
+/* A reader of /proc may be left with the last reference to a process's memory, and then waits for its teardown. */
+#define SWEEP_STUCK_NS (5 * INTERRUPT_PATIENCE_NS)
 
 /* --- writers: static functions need the mutex, here and below --- */
 
@@ -114,6 +118,19 @@ static bool is_ending(enum caller_state state)
     return state == CALLER_KILLED || state == CALLER_EXITS || state == CALLER_GONE;
 }
 
+/* An exit closes its files after its mappings are gone, so no unlock need wait for that teardown any more. But a killed
+ * thread that still has its memory is in close(2). */
+static void note_ending_close(const struct barrier_request *close)
+{
+    struct unlock_barrier *b = close->barrier;
+
+    pthread_mutex_unlock(&b->lock);
+    g_autofree char *status = caller_status((pid_t)close->h->pid);
+    pthread_mutex_lock(&b->lock);
+    if (status && !strstr(status, "\nVmSize:"))
+        writers_unmap(&b->writers, close->process);
+}
+
 static void add_active(GHashTable *all, uint32_t process, bool is_abandoned)
 {
     if (process != NO_PROCESS)
@@ -145,6 +162,55 @@ static GHashTable *find_active(const struct unlock_barrier *b, uint64_t since_ns
     return found;
 }
 
+/* A close that waits for a sweep, on its worker's stack. */
+struct sweep_waiter {
+    uint64_t arrived_ns;
+    uint64_t since_ns; /* as for find_active */
+    bool is_served;
+};
+
+/* Abandons the active processes that are ending, for all closes that wait by now. */
+static void sweep(struct unlock_barrier *b)
+{
+    const uint64_t began_ns = clock_mono_ns();
+    uint64_t since_ns = UINT64_MAX;
+    GHashTableIter all;
+    void *process, *is_abandoned;
+
+    for (const GList *l = b->sweep_waiters.head; l; l = l->next)
+        since_ns = MIN(since_ns, ((const struct sweep_waiter *)l->data)->since_ns);
+    g_autoptr(GHashTable) found = find_active(b, since_ns);
+    b->next_sweep_ns = began_ns + SWEEP_STUCK_NS;
+    pthread_mutex_unlock(&b->lock);
+    for (g_hash_table_iter_init(&all, found);
+         g_hash_table_iter_next(&all, &process, &is_abandoned);)
+        if (is_abandoned || !is_ending(caller_state((pid_t)GPOINTER_TO_UINT(process))))
+            g_hash_table_iter_remove(&all);
+    pthread_mutex_lock(&b->lock);
+    for (g_hash_table_iter_init(&all, found); g_hash_table_iter_next(&all, &process, NULL);)
+        abandon(b, GPOINTER_TO_UINT(process));
+    for (struct sweep_waiter *w;
+         (w = g_queue_peek_head(&b->sweep_waiters)) && w->arrived_ns < began_ns;
+         g_queue_pop_head(&b->sweep_waiters))
+        w->is_served = true;
+    b->next_sweep_ns = 0;
+    pthread_cond_broadcast(&b->swept);
+}
+
+/* A thousand holders may be killed at once, so they share sweeps. One that has begun earlier may have missed a kill. */
+static void await_sweep(struct unlock_barrier *b, uint64_t since_ns)
+{
+    struct sweep_waiter self = {.arrived_ns = clock_mono_ns(), .since_ns = since_ns};
+
+    g_queue_push_tail(&b->sweep_waiters, &self);
+    while (!self.is_served) {
+        if (clock_mono_ns() < b->next_sweep_ns)
+            cond_wait_until(&b->swept, &b->lock, b->next_sweep_ns);
+        else
+            sweep(b);
+    }
+}
+
 /* A holder is often killed together with its pipeline or its service, whose other processes need not descend from it.
  * is_holder: it has not merely inherited the descriptor, like each command of a script, so its exit counts as a kill.
  * Returns whether the process that closes is ending. /proc is read only if somebody has been active. */
@@ -154,16 +220,14 @@ static bool abandon_ending(const struct barrier_request *close, uint64_t since_n
     g_autoptr(GHashTable) active = find_active(b, since_ns);
     const enum caller_state state =
         g_hash_table_size(active) > 0 ? state_of(b, close->h->pid) : CALLER_LIVES;
-    GHashTableIter all;
-    void *key, *is_abandoned;
 
     if (!is_ending(state) || (state == CALLER_EXITS && !is_holder))
         return is_ending(state);
-    for (g_hash_table_iter_init(&all, active); g_hash_table_iter_next(&all, &key, &is_abandoned);) {
-        const uint32_t process = GPOINTER_TO_UINT(key);
-        if (!is_abandoned && (process == close->process || is_ending(state_of(b, process))))
-            abandon(b, process);
-    }
+    if (g_hash_table_contains(active, GUINT_TO_POINTER(close->process)))
+        abandon(b, close->process);
+    g_hash_table_remove_all(active); /* each waiter would keep a copy */
+    note_ending_close(close);
+    await_sweep(b, since_ns);
     return true;
 }
 
@@ -592,7 +656,8 @@ struct unlock_barrier *barrier_create(const struct barrier_ops *ops, void *mount
                                  .mount = mount,
                                  .flushes = task_pool_create(flush_threads, flush_file, b),
                                  .lock = PTHREAD_MUTEX_INITIALIZER,
-                                 .ended = PTHREAD_COND_INITIALIZER};
+                                 .ended = PTHREAD_COND_INITIALIZER,
+                                 .swept = PTHREAD_COND_INITIALIZER};
     held_locks_init(&b->held);
     lock_names_init(&b->names);
     writers_init(&b->writers);

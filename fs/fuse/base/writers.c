@@ -30,6 +30,26 @@ void writers_open(struct writers *all, const struct open_file *file)
         g_queue_push_head_link(&all->mappable, &f->link);
 }
 
+void writers_unmap(struct writers *all, uint32_t process)
+{
+    for (GList *l = all->mappable.head, *next; l; l = next) {
+        const struct open_file *f = l->data;
+        next = l->next;
+        if (f->opener == process) {
+            g_queue_unlink(&all->mappable, l);
+            l->data = NULL;
+        }
+    }
+}
+
+bool writers_may_map(const struct writers *all, uint32_t process)
+{
+    for (const GList *l = all->mappable.head; l; l = l->next)
+        if (((const struct open_file *)l->data)->opener == process)
+            return true;
+    return false;
+}
+
 /* --- writers --- */
 
 static guint writer_hash(const void *writer)

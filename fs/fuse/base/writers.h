@@ -47,6 +47,9 @@ void writers_finish(struct writers *all);
 void writers_open(struct writers *all, const struct open_file *file);
 /* The handle's writers stay. */
 void writers_close(struct writers *all, uint64_t handle);
+/* The process has no mappings any more, so the files that it has opened are not mappable. */
+void writers_unmap(struct writers *all, uint32_t process);
+bool writers_may_map(const struct writers *all, uint32_t process);
 /* NULL: it was opened before a restart. */
 struct open_file *writers_find_file(const struct writers *all, uint64_t handle);
 

@@ -22,8 +22,10 @@ static struct world {
     struct unlock_barrier *barrier;
     uint32_t parents[PROCESSES];
     bool is_torn_down[PROCESSES];
-    uint64_t teardown_ns; /* passes with each look at one */
-    unsigned proc_reads;
+    bool has_memory[PROCESSES];
+    void (*on_look)(pid_t pid); /* within caller_state */
+    uint64_t teardown_ns;       /* passes with each look at one */
+    _Atomic unsigned proc_reads;
     uint64_t buffered[FILES];
     bool hangs; /* each flush does */
     sem_t started_ahead;
@@ -31,7 +33,7 @@ static struct world {
     bool is_delegated, was_large;
     struct lock_debt deferred;
 } w;
-static uint64_t now_ns = LONG_NS;
+static _Atomic uint64_t now_ns = LONG_NS;
 
 uint64_t __wrap_clock_mono_ns(void); /* NOLINT: the linker's name */
 uint64_t __wrap_clock_mono_ns(void)  /* NOLINT */
@@ -42,13 +44,19 @@ uint64_t __wrap_clock_mono_ns(void)  /* NOLINT */
 char *caller_status(pid_t pid)
 {
     w.proc_reads++;
-    return pid == HIDDEN ? NULL : g_strdup_printf("Name:\tx\nPPid:\t%u\n", w.parents[pid]);
+    return pid == HIDDEN ? NULL
+                         : g_strdup_printf("Name:\tx\nPPid:\t%u\n%s", w.parents[pid],
+                                           w.has_memory[pid] ? "VmSize:\t4 kB\n" : "");
 }
 
 enum caller_state caller_state(pid_t pid)
 {
+    const enum caller_state state = w.is_torn_down[pid] ? CALLER_KILLED : CALLER_LIVES;
+
     w.proc_reads++;
-    return w.is_torn_down[pid] ? CALLER_KILLED : CALLER_LIVES;
+    if (w.on_look)
+        w.on_look(pid);
+    return state;
 }
 
 bool caller_exists(pid_t process UNUSED)

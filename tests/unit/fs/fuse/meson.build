@@ -31,7 +31,8 @@ foreach path, t : {
   'snapdir/snapdir_nodes': {'sources': ['fuse/snapdir/snapdir_nodes.c']},
   'slots': {'sources': ['fuse/base/slots.c', 'fuse/base/held_locks.c', 'fuse/base/caller.c', 'fuse/base/interrupt.c']},
   'specs': {'sources': ['fuse/specs.c', 'fuse/synthetic.c'], 'needs': [fake_cluster_dep, fuse]},
-  'unlock_barrier': on_barrier,
+  'unlock_barrier': on_barrier + {
+    'needs': on_barrier['needs'] + declare_dependency(link_args: '-Wl,--wrap=cond_wait_until')},
   'lock_names': on_barrier,
   'relay/relay': {'threads': true, 'sources': [
     'fuse/relay/failover.c', 'fuse/relay/handover.c', 'fuse/relay/kernel.c', 'fuse/relay/names.c', 'fuse/relay/unsynced.c',

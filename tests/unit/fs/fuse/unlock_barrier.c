@@ -316,6 +316,84 @@ TEST(it_waits_for_a_long_teardown_only_while_pages_of_that_processs_files_are_wr
     }
 }
 
+TEST(it_waits_no_more_for_a_teardown_that_has_got_to_closing_files)
+{
+    for (unsigned has_memory = 0; has_memory <= 1; has_memory++) {
+        begin();
+        T_OK(flock_by(HOLDER, F_WRLCK));
+        open_file(HOLDER, OUTPUT, O_RDWR);
+        w.is_torn_down[HOLDER] = true;
+        w.has_memory[HOLDER] = has_memory;
+        T_OK(run(call_of(FUSE_FLUSH, HOLDER, LOCK_FILE)));
+        assert_int_equal(run(call_of(FUSE_RELEASE, 0, LOCK_FILE)), has_memory ? -EINTR : 0);
+    }
+}
+
+/* --- many holders are killed --- */
+
+#define LATE_CLOSES 8
+
+static pthread_t late_closes[LATE_CLOSES];
+static _Atomic unsigned waiting_threads, looks_at_stranger;
+
+bool __wrap_cond_wait_until(pthread_cond_t *cond, pthread_mutex_t *mutex,
+                            uint64_t until_ns); /* NOLINT */
+bool __wrap_cond_wait_until(pthread_cond_t *cond, pthread_mutex_t *mutex,
+                            uint64_t until_ns UNUSED) /* NOLINT */
+{
+    waiting_threads++;
+    return pthread_cond_wait(cond, mutex) == 0;
+}
+
+static void *close_as_holder(void *arg UNUSED)
+{
+    T_OK(run(call_of(FUSE_FLUSH, HOLDER, LOCK_FILE)));
+    return NULL;
+}
+
+static void close_meanwhile(pid_t pid)
+{
+    if (pid != STRANGER || looks_at_stranger++ > 0)
+        return;
+    for (unsigned i = 0; i < LATE_CLOSES; i++)
+        T_OK(pthread_create(&late_closes[i], NULL, close_as_holder, NULL));
+    T_EVENTUALLY(waiting_threads >= LATE_CLOSES);
+}
+
+static void close_and_look(void (*on_look)(pid_t pid))
+{
+    begin();
+    T_OK(flock_by(HOLDER, F_WRLCK));
+    write_to(OUTPUT, STRANGER, 1);
+    w.is_torn_down[HOLDER] = true;
+    w.on_look = on_look;
+    waiting_threads = looks_at_stranger = 0;
+    close_as_holder(NULL);
+}
+
+TEST(the_closes_that_arrive_during_a_look_at_a_stranger_share_the_next_one)
+{
+    close_and_look(close_meanwhile);
+    for (unsigned i = 0; i < LATE_CLOSES; i++)
+        T_OK(pthread_join(late_closes[i], NULL));
+    assert_int_equal(looks_at_stranger, 2);
+}
+
+static void hang_and_close(pid_t pid)
+{
+    if (pid != STRANGER || looks_at_stranger++ > 0)
+        return;
+    now_ns += 60 * LONG_NS;
+    w.is_torn_down[STRANGER] = true;
+    close_as_holder(NULL);
+}
+
+TEST(a_close_does_without_a_look_that_hangs)
+{
+    close_and_look(hang_and_close);
+    assert_true(stores_output(run(call_of(FUSE_RELEASE, 0, LOCK_FILE))));
+}
+
 /* --- delegations --- */
 
 TEST(a_delegated_unlock_only_notes_its_debt)
