@@ -15,7 +15,7 @@
 
 /* After an append has met another mount's change, appends are not buffered for this long. */
 #define SHARED_NS UINT64_C(10000000000)
-/* And for this long they ask for a turn at once, since that mount is probably still at work. */
+/* And for this long they ask for a turn at once, since that mount is probably still at work. See is_contended. */
 #define CONTENDED_NS UINT64_C(50000000)
 
 static void note_appended(struct vnode *vn, const struct inode *after)
@@ -68,7 +68,8 @@ static int append_once(struct vnode *vn, struct inode *n, const struct buffer *b
 static void detect_sharing(struct vnode *vn, const struct inode *at, bool has_lost)
 {
     pthread_mutex_lock(&vn->lock);
-    if (vn->appended ? at->data_version > vn->own_version : has_lost)
+    vn->alternates = vn->appended ? at->data_version > vn->own_version : has_lost;
+    if (vn->alternates)
         vn->shared_ns = clock_mono_ns();
     pthread_mutex_unlock(&vn->lock);
 }
@@ -79,10 +80,12 @@ static bool was_shared_within(const struct vnode *vn, uint64_t ns)
     return vn->shared_ns && clock_mono_ns() - vn->shared_ns <= ns;
 }
 
+/* Mounts that alternate slowly would lose each first try. It costs a commit, and one that waits for another mount's turn
+ * can close the session's window, so that this mount's turns at other files of the shard expire. */
 static bool is_contended(struct vnode *vn)
 {
     pthread_mutex_lock(&vn->lock);
-    const bool contended = was_shared_within(vn, CONTENDED_NS);
+    const bool contended = was_shared_within(vn, vn->alternates ? SHARED_NS : CONTENDED_NS);
     pthread_mutex_unlock(&vn->lock);
     return contended;
 }

@@ -79,6 +79,7 @@ struct vnode {
     uint64_t appended; /* the file's data version after the last append here; 0: there was none */
     uint64_t own_version; /* the same, advanced by this mount's other changes that follow it */
     uint64_t shared_ns;   /* when it was seen that others change the file, too; 0: never */
+    bool alternates;      /* that was seen at the last append */
     struct append_order order;
     uint64_t raced_until_ns; /* flush slot: until then a record is one transaction (flush_txn.c) */
     uint64_t drops;          /* flushes ended: what was read before may miss what they dropped */

@@ -558,6 +558,48 @@ TEST(an_append_that_follows_a_conflict_begins_with_a_turn)
     end();
 }
 
+/* As if a second had passed since the last one. */
+static void append_later(void)
+{
+    struct vnode *vn = w.p.f->vn;
+    pthread_mutex_lock(&vn->lock);
+    vn->shared_ns -= vn->shared_ns ? 1000000000 : 0;
+    pthread_mutex_unlock(&vn->lock);
+    put(w.p.f, "a", 0);
+}
+
+static void alternate(void)
+{
+    open_both(middle, O_WRONLY | O_APPEND | O_DSYNC);
+    append_later();
+    append();
+    append_later();
+}
+
+TEST(appends_that_alternate_slowly_lose_no_compare)
+{
+    begin();
+    alternate();
+    append();
+    const unsigned writes = fake_writes(w.p.a.client);
+    append_later();
+    assert_int_equal(fake_writes(w.p.a.client) - writes, 1);
+    close_both();
+    end();
+}
+
+TEST(appends_ask_for_one_more_turn_when_the_other_mount_stops)
+{
+    begin();
+    alternate();
+    const unsigned turns = fake_turns(w.p.a.client).asked;
+    for (unsigned i = 0; i < 3; i++)
+        append_later();
+    assert_int_equal(fake_turns(w.p.a.client).asked - turns, 1);
+    close_both();
+    end();
+}
+
 static void allocate_more(void)
 {
     resize_theirs(MIB(3));
