@@ -133,11 +133,12 @@ static void note_ending_close(const struct barrier_request *close)
 
 static void add_active(GHashTable *all, uint32_t process, bool is_abandoned)
 {
-    if (process != NO_PROCESS)
+    if (process != NO_PROCESS &&
+        !(is_abandoned && g_hash_table_contains(all, GUINT_TO_POINTER(process))))
         g_hash_table_insert(all, GUINT_TO_POINTER(process), GINT_TO_POINTER(is_abandoned));
 }
 
-/* The processes that have changed something since then, or may have mapped a file -> whether they are abandoned. */
+/* The processes that have changed something since then, or may have mapped a file -> whether all that is abandoned. */
 static GHashTable *find_active(const struct unlock_barrier *b, uint64_t since_ns)
 {
     GHashTable *found = g_hash_table_new(NULL, NULL);
@@ -299,6 +300,9 @@ static int await_unlock(struct barrier_request *r, void *caller)
     const uint64_t since_ns = flushes ? judge_close(r) : held_locks_since(&b->held, r->h);
     if (since_ns == UINT64_MAX)
         return 0;
+    /* Its FLUSH may have been answered early, and still wait for a sweep. */
+    if (r->h->opcode == FUSE_RELEASE && b->sweep_waiters.length > 0)
+        await_sweep(b, since_ns);
     struct lock_debt debt = debt_of(r, request_handle(r->h), since_ns);
     /* No other mount can have that database open (fs/lock/lock.c), and the release of the lasting lock owes all. */
     if (held_locks_is_sqlite_wal(&b->held, r->h))

@@ -394,6 +394,33 @@ TEST(a_close_does_without_a_look_that_hangs)
     assert_true(stores_output(run(call_of(FUSE_RELEASE, 0, LOCK_FILE))));
 }
 
+static void hang_and_release(pid_t pid)
+{
+    if (pid != STRANGER || looks_at_stranger++ > 0)
+        return;
+    now_ns += 60 * LONG_NS;
+    w.is_torn_down[STRANGER] = true;
+    assert_true(stores_output(run(call_of(FUSE_RELEASE, 0, LOCK_FILE))));
+}
+
+TEST(a_release_that_overtakes_its_close_still_finds_the_killed_strangers)
+{
+    close_and_look(hang_and_release);
+    assert_int_not_equal(looks_at_stranger, 0);
+}
+
+TEST(a_killed_stranger_is_found_although_its_earlier_writes_were_abandoned)
+{
+    begin();
+    T_OK(flock_by(HOLDER, F_WRLCK));
+    write_to(OTHER_OUTPUT, STRANGER, 1);
+    barrier_note_abandoned(w.barrier, STRANGER);
+    write_to(OUTPUT, STRANGER, 1);
+    w.is_torn_down[HOLDER] = w.is_torn_down[STRANGER] = true;
+    close_as_holder(NULL);
+    assert_true(stores_output(run(call_of(FUSE_RELEASE, 0, LOCK_FILE))));
+}
+
 /* --- delegations --- */
 
 TEST(a_delegated_unlock_only_notes_its_debt)
