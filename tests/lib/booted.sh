@@ -53,6 +53,13 @@ automount() {
     timeout 60 ls /mnt/kv/jobs >/dev/null || fail "the next use"
     sh "$here/count.sh" /mnt/kv >/tmp/count.log 2>&1 || fail "counting words: $(tail /tmp/count.log)"
 
+    say "a job's command finds an automount that is idle"
+    echo found >/mnt/kv/idle && chmod 644 /mnt/kv/idle && umount /mnt/kv || fail "the file"
+    printf 'input: /idle\nmap: cat /mnt/kv/idle\n' >/mnt/joined/jobs/idle.job || fail "submit"
+    timeout 300 cat /mnt/joined/jobs/idle/wait && [ "$(cat /mnt/joined/jobs/idle/out/part-*)" = found ] || fail "the job"
+    await mounted '/mnt/web-1.040files'
+    umount /mnt/joined "$client_mount" || fail "the other automounts"
+
     say "umount waits for raftfs"
     umount /mnt/kv || fail "umount"
     for name in raftfs raftfs-server; do ! pgrep -x -r R,S,D $name || fail "$name still runs"; done
