@@ -68,9 +68,10 @@ while read -r name words; do
         # shellcheck disable=SC2086 # they are several
         run_trial "$run" "$name" $words || { failed="$failed $name" && break; }
     done
+    [ -s "$name.samples" ] || failed="${failed%" $name"} $name" # it was skipped
     rows "$name" >>table
 done <trials
 
 awk -v format=text -f "$top/tests/bench/fs_table.awk" table
 printf '\n%s of %s rows are a fifth worse than with %s\n' "$(grep -c 'worse$' table)" $(($(wc -l <table) - 1)) "$OLD"
-[ -z "$failed" ] || fail "these trials did not finish:$failed"
+[ -z "$failed" ] || fail "these trials did not finish, or were skipped:$failed"
