@@ -66,7 +66,7 @@ struct glob_observer input_privacy_observer(struct input_privacy *p)
     return (struct glob_observer){needs, p};
 }
 
-/* A word with a colon may be one path, or a list such as PATH. */
+/* A word with a colon may be one path, or a list such as PATH, whose first member need not be a path. */
 static void add_named(GPtrArray *paths, const char *command)
 {
     g_autofree char *apart = g_strdup(command);
@@ -76,6 +76,17 @@ static void add_named(GPtrArray *paths, const char *command)
     g_ptr_array_extend_and_steal(paths, spec_command_paths(command));
     if (strcmp(apart, command) != 0)
         g_ptr_array_extend_and_steal(paths, spec_command_paths(apart));
+}
+
+/* The members of a quoted list may have blanks, at which add_named has cut them. */
+static void add_members(GPtrArray *paths)
+{
+    for (guint i = 0, n = paths->len; i < n; i++) {
+        g_auto(GStrv) members = g_strsplit(paths->pdata[i], ":", 0);
+        for (char **member = members; *member && members[1]; member++)
+            if (**member == '/')
+                g_ptr_array_add(paths, g_strdup(*member));
+    }
 }
 
 GPtrArray *input_privacy_paths(const struct spec *s)
@@ -92,6 +103,7 @@ GPtrArray *input_privacy_paths(const struct spec *s)
         add_named(paths, s->env->pdata[i]);
         add_named(paths, word);
     }
+    add_members(paths);
     return paths;
 }
 

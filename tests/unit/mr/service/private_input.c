@@ -205,6 +205,8 @@ TEST(each_path_of_a_list_counts)
     assert_true(runs_in_private(&g, "input: /in\nenv: F=/none:/mnt/kv/in\nmap: cat\n"));
     assert_true(runs_in_private(&g, "input: /in\nenv: F=.:/mnt/kv/in\nmap: cat\n"));
     assert_true(runs_in_private(&g, "input: /in\nmap: F=\"$F:/mnt/kv/in\" cat\n"));
+    rig_mkdir(&g, "/my docs");
+    assert_true(runs_in_private(&g, "input: /in\nenv: F=/mnt/kv/my docs:/none\nmap: cat\n"));
     assert_false(runs_in_private(&g, "input: /in\nmap: echo http://host/in\n"));
     rig_end(&g);
 }
