@@ -6,7 +6,7 @@
 
 /* The first mount has w.f open, and has buffered "new" over its "old" under a lock on `guard`. */
 static struct pair w;
-static struct volume_file *guard;
+static struct volume_file *guard, *unrelated;
 static _Atomic bool may_pay, has_running_change, has_dirty_pages;
 
 static int pay(void *ctx UNUSED, fs_ino locked UNUSED, const struct lock_debt *debt UNUSED)
@@ -48,6 +48,8 @@ static void begin(void)
     w = patient_pair();
     w.ino = saved(&w.a, "old");
     w.f = open_file(w.a.v, w.ino, O_RDWR);
+    unrelated = create_file(w.a.v, "unrelated", O_RDWR);
+    T_OK(volume_fsync(unrelated)); /* Later, with write-back, that would pay the debt. */
     guard = create_file(w.a.v, "lock", O_RDWR);
     locks_set_debtor(w.a.v, (struct lock_debtor){
                                 .pay = pay, .list_files = list_files, .prove_clean = prove_clean});
@@ -66,6 +68,7 @@ static void end(void)
 {
     may_pay = true;
     volume_file_close(guard);
+    volume_file_close(unrelated);
     pair_end(&w);
 }
 
@@ -152,13 +155,9 @@ TEST(an_unpaid_debt_is_lost_if_another_mount_has_had_the_lock_meanwhile)
 /* The result of its sync. */
 static int write_unrelated_file_and_lose_lock(void)
 {
-    struct volume_file *unrelated = create_file(w.a.v, "unrelated", O_RDWR);
-    T_OK(volume_fsync(unrelated));
     put(unrelated, "text", 0);
     lose_lock_to_rival();
-    const int rc = volume_fsync(unrelated);
-    volume_file_close(unrelated);
-    return rc;
+    return volume_fsync(unrelated);
 }
 
 TEST(a_debt_whose_writes_are_stored_costs_no_other_buffer)
@@ -181,8 +180,6 @@ TEST(not_even_if_the_next_holder_has_written_its_file)
 {
     begin_with_debt();
     struct volume_file *rivals = open_file(w.b.v, w.ino, O_RDWR);
-    struct volume_file *unrelated = create_file(w.a.v, "unrelated", O_RDWR);
-    T_OK(volume_fsync(unrelated));
     put(unrelated, "text", 0);
     fake_refuse_session(w.a.client, true);
     fake_time_out(w.a.client);
@@ -193,7 +190,6 @@ TEST(not_even_if_the_next_holder_has_written_its_file)
     T_OK(volume_fsync(unrelated));
     T_ERRNO(EIO, volume_fsync(w.f));
     assert_string_equal(text_of(w.b.v, w.ino), "own");
-    volume_file_close(unrelated);
     volume_file_close(rivals);
     end();
 }
