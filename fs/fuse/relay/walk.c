@@ -347,9 +347,12 @@ static bool answer_read(struct cache_call *k, const struct batch_entry *e, bool 
     const bool has_contents = only_reads && names_our_handle(k, e) &&
                               !(in.flags & GUEST_O_DIRECT) && e->contents.n == e->is.attr.size;
     earn_contents(&k->cache->walk, n, has_contents);
-    if (has_contents)
-        memcpy(cache_reply(k, 0, n), e->contents.p + from, n);
-    return has_contents;
+    if (!has_contents)
+        return false;
+    void *reply = cache_reply(k, 0, n);
+    if (n > 0) /* an empty file has no pointer */
+        memcpy(reply, e->contents.p + from, n);
+    return true;
 }
 
 /* Only the first READDIR and an empty second one. */
