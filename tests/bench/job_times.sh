@@ -10,7 +10,6 @@
 #   run_job NAME              submits NAME.job, and waits for its success
 #   print_medians
 
-store_has_ended() { ! pgrep -f -- "$T/store" >/dev/null; }
 each_store() {
     own_path=$PATH
     for system in ${SYSTEMS:-private}; do
@@ -18,7 +17,7 @@ each_store() {
         PATH=$build/fs/fuse:$build:$build/cluster/ctl:$own_path
         embedded_mount mnt && await_level store || fail "$system: cannot mount"
         "$@"
-        unmount mnt && wait_for 30 store_has_ended && rm -r store || fail "$system: cannot unmount"
+        embedded_unmount mnt && rm -r store || fail "$system: cannot unmount"
     done
     PATH=$own_path
 }

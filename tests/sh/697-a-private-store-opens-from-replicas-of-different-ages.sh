@@ -13,7 +13,7 @@ embedded_mount mnt -o replicas=3 || fail "mount"
 wait_for 30 all_have_lives || fail "the replicas store no lives"
 for i in 1 2; do
     write "before-$i"
-    unmount mnt
+    embedded_unmount mnt || fail "unmount"
     take_image "store/n$i" "image$i"
     embedded_mount mnt || fail "mount"
     wait_for 30 knows_more_than store/n3 "store/n$i" "image$i" || fail "n3 has not heard of n$i"
@@ -21,7 +21,7 @@ done
 write last
 has_last() { raftfsctl -c store/client.conf health | says_well /dev/stdin; }
 wait_for 30 has_last || fail "the replicas do not catch up"
-unmount mnt
+embedded_unmount mnt || fail "unmount"
 for i in 1 2; do put_back "image$i" "store/n$i"; done
 
 embedded_mount mnt || fail "mount"

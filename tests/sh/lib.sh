@@ -279,6 +279,11 @@ embedded_mount() {
     shift
     mount_with "$dir" -o data="$T/store" "$@"
 }
+# umount(8) waits for the store only through an installed helper.
+embedded_unmount() { # DIR [STORE]
+    unmount "$1" && wait_for 30 store_has_ended "${2:-store}"
+}
+store_has_ended() { ! pgrep -f -- "(data=|raftfsd -c )$T/$1([/, ]|\$)"; }
 
 # A new cluster begins at the oldest level.
 await_level() {
