@@ -2,8 +2,10 @@
 #include "mr/input_privacy.h"
 
 #include <errno.h>
+#include <libmount.h>
 #include <string.h>
 #include <unistd.h>
+#include "mr/base/path_within.h"
 #include "mr/job_acl.h"
 #include "mr/location.h"
 
@@ -112,9 +114,12 @@ static void passes(void *privacy, const struct volume_location *dir)
     needs(privacy, dir, X_OK);
 }
 
+/* Does a command reach a path through a mount? */
+enum mounted { IN_NO_MOUNT, PERHAPS_IN_MOUNT, IN_MOUNT };
+
 /* False: there is nothing that `who` can read, so the way there does not count. */
 static bool add_path(struct input_privacy *p, const struct volume_caller *who, const char *path,
-                     bool in_mount)
+                     enum mounted mounted)
 {
     struct volume_location at = {0};
     int no = location_follow(p->volume, who, path, passes, p, &at);
@@ -128,8 +133,10 @@ static bool add_path(struct input_privacy *p, const struct volume_caller *who, c
         p->closed = false;
     else
         p->error = no;
-    /* Which files below it a command reads is not known. */
-    p->closed |= no == 0 && in_mount && S_ISDIR(at.attr.mode) && at.attr.ino != FS_ROOT;
+    /* Which files below it a command reads is not known.
+     * But the root is an ending of any path that ends in a slash. */
+    if (no == 0 && S_ISDIR(at.attr.mode))
+        p->closed |= mounted == IN_MOUNT || (mounted == PERHAPS_IN_MOUNT && at.attr.ino != FS_ROOT);
     return no == 0;
 }
 
@@ -148,8 +155,8 @@ static bool add_endings(struct input_privacy *p, const struct volume_caller *who
     for (; ending && !p->error && !p->closed; ending = strchr(ending + 1, '/')) {
         g_autofree char *before = g_strndup(path, (gsize)(ending - path));
         if (is_of_system || g_regex_match_simple(NO_MOUNT_POINT, before, G_REGEX_RAW, 0))
-            (void)add_path(p, who, ending, false); /* What is closed itself still counts. */
-        else if (add_path(p, who, ending, ending != path))
+            (void)add_path(p, who, ending, IN_NO_MOUNT); /* What is closed itself still counts. */
+        else if (add_path(p, who, ending, ending == path ? IN_NO_MOUNT : PERHAPS_IN_MOUNT))
             break;
     }
     return ending && ending[1];
@@ -163,4 +170,42 @@ void input_privacy_add_paths(struct input_privacy *p, const struct volume_caller
         if (!add_endings(p, who, paths->pdata[i]) && strcmp(fixed, paths->pdata[i]) != 0)
             (void)add_endings(p, who, fixed);
     }
+}
+
+static bool add_if_within(struct input_privacy *p, const struct volume_caller *who,
+                          const char *path, struct libmnt_fs *mount)
+{
+    const char *point = mnt_fs_get_target(mount);
+    g_autofree char *plain = g_canonicalize_filename(path, "/");
+    if (!path_is_within(plain, point))
+        return false;
+    g_autofree char *inside = g_build_filename(mnt_fs_get_root(mount), plain + strlen(point), NULL);
+    return add_path(p, who, inside, IN_MOUNT);
+}
+
+static void add_mount(struct input_privacy *p, const struct volume_caller *who,
+                      const GPtrArray *paths, struct libmnt_fs *mount)
+{
+    for (guint i = 0; i < paths->len && !p->closed && !p->error; i++) {
+        g_autofree char *fixed = fixed_part(paths->pdata[i]);
+        if (!add_if_within(p, who, paths->pdata[i], mount) && strcmp(fixed, paths->pdata[i]) != 0)
+            (void)add_if_within(p, who, fixed, mount);
+    }
+}
+
+/* The table does not name a mount's cluster, so the mounts of another one count, too. */
+void input_privacy_add_mounted(struct input_privacy *p, const struct volume_caller *who,
+                               const GPtrArray *paths)
+{
+    if (!paths->len || p->closed)
+        return;
+    struct libmnt_table *table = mnt_new_table_from_file("/proc/self/mountinfo");
+    struct libmnt_iter *iter = mnt_new_iter(MNT_ITER_FORWARD);
+    if (!table || !iter)
+        p->error = -EIO;
+    for (struct libmnt_fs *mount; !p->error && mnt_table_next_fs(table, iter, &mount) == 0;)
+        if (mnt_fs_match_fstype(mount, "fuse.raftfs"))
+            add_mount(p, who, paths, mount);
+    mnt_free_iter(iter);
+    mnt_unref_table(table);
 }

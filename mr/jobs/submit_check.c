@@ -112,9 +112,14 @@ static int check_inputs(struct submit *s, const struct spec *spec, struct glob_o
     return rc;
 }
 
-static int check_side(struct submit *s, const struct spec *spec, struct input_privacy *privacy)
+static int check_side(struct submit *s, const struct spec *spec, bool waits,
+                      struct input_privacy *privacy)
 {
     g_autoptr(GPtrArray) paths = input_privacy_paths(spec);
+    /* The coordinator does not know this machine's mounts. */
+    input_privacy_add_mounted(privacy, s->who, paths);
+    if (waits)
+        return 0;
     input_privacy_add_paths(privacy, s->who, paths);
     struct errmsg why = {0};
     struct split_record *found;
@@ -163,36 +168,40 @@ static int check_after(struct submit *s, const struct spec *spec, bool *ret_wait
 }
 
 /* Those of later stages must not be missed when the first ones are done. */
-static int check_all_side(struct submit *s, const struct spec *first, struct input_privacy *privacy)
+static int check_all_side(struct submit *s, const struct spec *first, bool waits,
+                          struct input_privacy *privacy)
 {
     struct spec *spec CLEANUP(spec_destroy) = NULL;
-    int rc = check_side(s, first, privacy);
+    int rc = check_side(s, first, waits, privacy);
     for (unsigned i = 1; i < first->stages && rc == 0; i++) {
         struct spec *before CLEANUP(spec_destroy) = TAKE(spec);
         rc = spec_parse_next(s->file, s->text, s->n, before ? before : first, &spec, &s->msg);
         if (rc == 0)
-            rc = check_side(s, spec, privacy);
+            rc = check_side(s, spec, waits, privacy);
     }
     return rc;
 }
 
 /* What other jobs make first cannot be looked for yet. */
-static int check_files(struct submit *s, const struct spec *spec, bool waits)
+static int check_awaited_inputs(struct submit *s, const struct spec *spec)
 {
     struct errmsg why = {0};
     int rc = 0;
-    if (!waits) {
-        struct input_privacy privacy CLEANUP(input_privacy_finish) = {s->o->v};
-        rc = check_inputs(s, spec, input_privacy_observer(&privacy));
-        if (rc == 0)
-            rc = check_all_side(s, spec, &privacy);
-        /* The preview must not wait for the coordinator to find out. */
-        s->is_private = !s->old_rules && (privacy.closed || privacy.error);
-        return rc;
-    }
     for (guint i = 0; i < spec->inputs->len && rc == 0; i++)
         rc = check_own(s, spec->inputs->pdata[i], &why);
     return rc == 0 ? 0 : errmsg_set(&s->msg, rc, "%s:%u: %s", s->file, spec->input_line, why.text);
+}
+
+static int check_files(struct submit *s, const struct spec *spec, bool waits)
+{
+    struct input_privacy privacy CLEANUP(input_privacy_finish) = {s->o->v};
+    int rc = waits ? check_awaited_inputs(s, spec)
+                   : check_inputs(s, spec, input_privacy_observer(&privacy));
+    if (rc == 0)
+        rc = check_all_side(s, spec, waits, &privacy);
+    /* The preview must not wait for the coordinator to find out. */
+    s->is_private = !s->old_rules && (privacy.closed || privacy.error);
+    return rc;
 }
 
 int submit_check_level(struct submit *s, const char *file, const struct spec *spec)
