@@ -24,7 +24,7 @@ export NOTIFY_SOCKET="$T/notify"
 
 say "ready, and what it leads"
 cluster_start 1
-grep -qx 'READY=1' told || fail "not told that it is ready: $(cat told)"
+wait_for 10 grep -qx 'READY=1' told || fail "not told that it is ready: $(cat told)"
 wait_for 10 grep -qx 'STATUS=n1 serves, and leads 1 group' told || fail "not told what it leads: $(cat told)"
 grep -q STOPPING told && fail "stops already"
 node_end 1

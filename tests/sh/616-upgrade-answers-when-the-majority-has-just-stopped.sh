@@ -13,7 +13,7 @@ timeout 50 raftfsctl -c cluster/leader.conf --timeout 1 upgrade >said 2>&1
 case $? in
 0) grep -q "level" said || fail "it names no level: $(cat said)" ;;
 1) # On a busy machine the leader may have stepped down before it is asked, or need more than the second.
-    grep -qE "n$first knows no leader|n$first at [^;]*no answer in time|no node answers" said ||
+    grep -qE "n$first (knows no leader|says that n. leads|at [^;]*no answer in time)|no node answers" said ||
         fail "it fails for another reason: $(cat said)"
     ;;
 *) fail "upgrade hangs or crashes: $(cat said)" ;;

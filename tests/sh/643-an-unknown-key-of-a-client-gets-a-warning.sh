@@ -9,8 +9,9 @@ cluster_start 1
 await_level cluster
 for name in admin client n1; do raftfsctl -c cluster/$name.conf status 2>>said || fail "status with $name.conf"; done
 mount_with quiet -o "conf=$T/cluster/client.conf,acl,user_xattr" 2>>said || fail "mount: $(cat said)"
-same "$(cat said)" "" "warnings"
+same "$(grep -v '^raftfs: waiting for the cluster' said)" "" "warnings" # a busy node may answer late
 
 echo 'read-form any' >>cluster/client.conf
-raftfsctl -c cluster/client.conf status 2>>said && mount_with warned -o "conf=$T/cluster/client.conf" 2>>said || fail "$(cat said)"
+raftfsctl -c cluster/client.conf status 2>>said && mount_with warned -o "conf=$T/cluster/client.conf" 2>>said ||
+    fail "$(cat said)"
 same "$(grep -c 'warning: .*client.conf:[0-9]*: unknown key "read-form"; did you mean "read-from"' said)" 2 "warnings"

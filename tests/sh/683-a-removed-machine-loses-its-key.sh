@@ -21,6 +21,7 @@ send server client
 same "$(keys_of server)" "machine-n2.key n2.key n3.key" "the keys of the machine"
 start_at server 2
 start_at server 3
+for k in 2 3; do wait_for 30 met_again "$k" 1 || fail "n$k does not start"; done # a start must not read half a copy
 
 say "it works at each step of a rotation, and is renewed with its node"
 for step in rotate "renew n1 n2 n3 client admin" "rotate --finish" "renew --all"; do
@@ -36,6 +37,12 @@ mount_with own -o conf="$T/cluster/machine-n2.conf" && mount_with other -o conf=
 remove n2
 said "machine-n2 stays valid, because the machine of n3 uses it"
 has_access server && echo text >own/file || fail "the machine is locked out"
+
+# n3 reports its machine's keys once a second. Only that report can list a certificate that was made offline.
+mkdir offline && cp cluster/ca.* offline && sed '/^peer /d' cluster/admin.conf >offline/conf &&
+    raftfsctl -c offline/conf cert add mark >cert.log && cp offline/mark.crt offline/mark.key server || fail "cert add mark"
+has_reported() { ctl cert list | grep '^mark '; }
+wait_for 30 has_reported || fail "n3 does not report its keys"
 
 say "with the last node it is revoked, after its mounts were named; other keys are only named"
 remove n3

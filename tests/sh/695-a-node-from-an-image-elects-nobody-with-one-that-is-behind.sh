@@ -22,9 +22,12 @@ node_start 1
 node_start 2
 wait_for 30 health_says "n1 has gone back in time.* waits for n3,.*--vote-without=n3" || fail "health: $(cat said)"
 same "$(head -n 1 said)" "not serving" "the verdict"
-same "$(ctl --timeout 3 health --json | jq '.findings[] | select(.kind == "went-back").node')" 1 "the finding's node"
-ctl --timeout 3 status >said
-grep -q "NO LEADER: 2 of 3 nodes answer, but a node that has gone back in time" said &&
+# A node that stands still for three seconds is missing from a report.
+has_finding() { ctl --timeout 3 health --json | jq '.findings[] | select(.kind == "went-back").node' >said && [ -s said ]; }
+wait_for 30 has_finding || fail "no finding in JSON"
+same "$(cat said)" 1 "the finding's node"
+both_answer() { ctl --timeout 3 status >said; grep -q "2 of 3 nodes answer" said; }
+wait_for 30 both_answer && grep -q "NO LEADER: 2 of 3 nodes answer, but a node that has gone back in time" said &&
     grep -q "n1 has gone back in time in group" said && ! grep -q damaged said || fail "status: $(cat said)"
 
 say "n1 remembers that, though n2 now knows its new life"

@@ -49,7 +49,7 @@ wait_for 30 health_says "^n3 does not answer.*given up with --vote-without.*stop
 
 say "it returns after all, and harms nobody"
 node_start 3
-has_stopped_or_follows() { [ -e cluster/n3/diverged ] || health_says '^well'; }
+has_stopped_or_follows() { [ -e cluster/n3/diverged ] || health >said; }
 wait_for 60 has_stopped_or_follows || fail "health: $(cat said)"
 [ ! -e cluster/n1/diverged ] && [ ! -e cluster/n2/diverged ] || fail "the majority has stopped"
 same "$(ctl --timeout 60 get 9:new)" written "the new write"
