@@ -34,4 +34,5 @@ expect_fail raftfs -o data="$T/mnt/new/store" "$T/mnt2" -- "lies on a raftfs"
 ln -s mnt link
 expect_fail raftfs -o data="$T/link/store" "$T/mnt2" -- "lies on a raftfs"
 unmount "$T/mnt" || fail "unmount"
+wait_for 30 store_has_ended mirror/store || fail "the store on the mirror does not end"
 fusermount3 -u mirror || fail "unmount of the mirror"

@@ -11,7 +11,7 @@ again() { embedded_mount "$T/mnt" -o data="$T/small/store" || fail "mount"; }
 again
 wait_for 10 [ -e small/store/n1/ballast ] || fail "there is nothing to give up"
 echo kept >mnt/kept && head -c 20000000 /dev/urandom >mnt/large || fail "write"
-unmount "$T/mnt" || fail "unmount"
+embedded_unmount "$T/mnt" small/store || fail "unmount"
 
 say "not a byte is left"
 head -c 1000000000 /dev/zero >small/other 2>errors && fail "1 GB went into 300 MB"
