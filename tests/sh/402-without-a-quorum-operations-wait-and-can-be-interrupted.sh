@@ -28,9 +28,9 @@ says_why() { no_leader && grep -qi quorum status; } # a leader that is left take
 wait_for 20 says_why || { cat status; fail "no word of the quorum"; }
 
 say "an interrupted operation ends"
-timeout -s INT 3 cat mnt/f >/dev/null 2>&1
+timeout -s INT 3 cat "$T/mnt/f" >/dev/null 2>&1
 same $? 124 "exit of the interrupted cat"
-ended() { ! pgrep -f "cat mnt/f" >/dev/null; }
+ended() { ! pgrep -f "cat $T/mnt/f" >/dev/null; }
 wait_for 5 ended || fail "cat cannot be interrupted"
 
 say "so does one whose written data cannot be flushed"
