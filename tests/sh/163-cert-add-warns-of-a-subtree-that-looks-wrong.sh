@@ -7,11 +7,14 @@ cluster_start 1
 await_level cluster
 n=0
 warning_for() { # PATH
-    ctl cert add "guest$n" --subtree "$1" >cert.log 2>warning.log && [ -e "cluster/guest$n.conf" ] || fail "cert add for $1"
     n=$((n + 1))
+    ctl cert add "guest$n" --subtree "$1" >cert.log 2>warning.log && [ -e "cluster/guest$n.conf" ]
 }
-warns() { warning_for "$1" && grep -qF "$2" warning.log || fail "no warning for $1"; }
-accepts() { warning_for "$1" && [ ! -s warning.log ] || fail "a warning for $1"; }
+# cert add gives the cluster only two seconds to answer. After that it knows only the mount point.
+has_warning() { warning_for "$1" && grep -qF "$2" warning.log; }
+has_none() { warning_for "$1" && [ ! -s warning.log ]; }
+warns() { wait_for 1 has_warning "$@" || fail "no warning for $1: $(cat warning.log)"; }
+accepts() { has_none "$1" || fail "a warning for $1: $(cat warning.log)"; }
 
 say "a cluster that was never mounted has only its root"
 accepts /
@@ -28,7 +31,7 @@ warns "$T/mnt/home/ann" "begins with the mount point $T/mnt."
 warns "$T/mnt" "begins with the mount point"
 warns "$T/mnt2" "no directory"
 mkdir -p "mnt$T/mnt" && sync "mnt$T" || fail "mkdir"
-accepts "$T/mnt"
+wait_for 1 has_none "$T/mnt" || fail "a warning for $T/mnt: $(cat warning.log)"
 
 say "without the cluster, only the mount point is known"
 node_kill 1

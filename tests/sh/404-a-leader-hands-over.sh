@@ -5,7 +5,10 @@
 # election after a time-out might need more) and a stream of writes sees no error. The same for
 # raftfsctl leader move.
 . "$(dirname "$0")/lib.sh"
-cluster_start 3
+raftfsctl init "$T/cluster" --nodes 3 --port "$(free_port 3)" >init.log || fail "raftfsctl init"
+# With the default, a node that stands still for a second would add a term, or miss its hand-over.
+for i in 1 2 3; do echo 'election-ms 5000' >>"cluster/n$i.conf"; done
+nodes_start 3
 
 : >acknowledged
 writer() { # numbered keys until told to stop; acknowledged ones are listed

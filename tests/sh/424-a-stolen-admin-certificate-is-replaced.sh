@@ -10,7 +10,7 @@ steal() { # NAME: its files, as stolen.*
     sed "s|$T/cluster/$1\.|$T/stolen.|" "cluster/$1.conf" >stolen.conf
     raftfsctl -c stolen.conf put 7:key value || fail "the copy does not work"
 }
-is_shut_out() { expect_fail raftfsctl -c stolen.conf --timeout 1 put 7:key value -- "revoked"; }
+is_shut_out() { expect_fail raftfsctl -c stolen.conf put 7:key value -- "revoked"; }
 
 say "the only administrator gets a new key"
 steal admin

@@ -30,20 +30,29 @@ progress="n$late receives a state transfer of group 0: .* of .* MB, about .* lef
 shows() { health >health; [ $? = 1 ] && sed -n 2p health | grep -q "^$progress"; }
 wait_for 30 shows || fail "health says: $(cat health)"
 same "$(sed -n 3p health)" "group 0 stops if one more of its nodes fails" "the effect"
-ctl status | grep -q "$progress" || fail "status says: $(ctl status)"
-grep -q "$progress" mnt/.raftfs/health || fail ".raftfs says: $(cat mnt/.raftfs/health)"
+# A node that stands still for a moment counts as down, and then its rate is measured anew.
+in_status() { ctl status | grep "$progress"; }
+wait_for 20 in_status || fail "status says: $(ctl status)"
+wait_for 20 grep -q "$progress" mnt/.raftfs/health || fail ".raftfs says: $(cat mnt/.raftfs/health)"
 page() { curl -sf "http://127.0.0.1:$((http + $(leader) - 1))/$1"; }
 on_page() {
     page status.json | jq -e ".not_counting[] | .node == $late and .reason == \"snapshot\" and .seconds_left > 0"
 }
 wait_for 20 on_page || fail "the page says: $(page status.json)"
-page metrics >metrics
-grep -q "^raftfs_replica_not_counting{group=\"0\",node=\"n$late\",reason=\"snapshot\"} 1" metrics &&
-    grep -q '^raftfs_group_spare_voters{group="0"} 0' metrics || fail "$(grep 'replica_\|spare' metrics)"
+in_metrics() {
+    page metrics >metrics
+    grep -q "^raftfs_replica_not_counting{group=\"0\",node=\"n$late\",reason=\"snapshot\"} 1" metrics &&
+        grep -q '^raftfs_group_spare_voters{group="0"} 0' metrics
+}
+wait_for 20 in_metrics || fail "$(grep 'replica_\|spare' metrics)"
 
 say "drain and health --wait wait, within their limits"
-expect_fail ctl --timeout 1 node drain "n$other" -- "not finished within 1 s: group 0 would stop without n$other"
-grep -q "$progress" .out || fail "drain shows no progress: $(cat .out)"
+# That second also limits the search for the leader.
+drain_gives_up() {
+    ! ctl --timeout 1 node drain "n$other" >shown 2>said && grep -q "$progress" shown &&
+        grep -q "not finished within 1 s: group 0 would stop without n$other" said
+}
+wait_for 2 drain_gives_up || fail "drain says: $(cat shown said)"
 same "$(ctl status --json | jq -c '.groups[0].drained_ids')" "[]" "drained nodes"
 expect_fail ctl health --wait=1s -- "redundancy is not back after 1 s"
 expect_fail ctl health --wait=soon -- "expected a time"

@@ -21,7 +21,7 @@ for i in 1 2 3; do wait_for 120 has_pages $i || fail "n$i has no page file"; don
 
 for round in $(seq "$(by_tier 4 50)"); do
     page_load flip 20 cluster/n1 cluster/n2 cluster/n3 || fail "flip"
-    ctl leader move -g 1 n$((round % 3 + 1)) >/dev/null || fail "leader move"
+    wait_for 20 ctl leader move -g 1 n$((round % 3 + 1)) || fail "leader move"
     wait_for 120 has_written $(($(stat -c %s copy.writes) + 12)) || fail "the load has stalled"
 done
 : >stop

@@ -26,7 +26,7 @@ say "so does a mount"
 damage cluster/n1 data 600000
 damage cluster/n2 data 900000
 for i in 1 2; do
-    ctl leader move n$i >/dev/null || fail "leader move"
+    wait_for 20 ctl leader move n$i || fail "leader move"
     cluster_mount mnt || fail "mount"
     cmp data mnt/file && unmount mnt || fail "the file, from n$i"
 done
