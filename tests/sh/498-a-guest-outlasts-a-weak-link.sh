@@ -34,7 +34,8 @@ for i in 1 2 3 4; do cmp data kv/d/$i || fail "file $i is wrong"; done
 
 say "the network fails during a read"
 limit_path "n$node" "$(net_address c)"
-cmp data guest/1 && : >was-read &
+# One file takes four seconds, which a busy machine can miss. The rest is read without the limit.
+cmp data guest/1 && cmp data guest/2 && cmp data guest/3 && cmp data guest/4 && : >was-read &
 kill_at_end $!
 is_sending() { $(ns_exec "n$node") ss -Htn dst "$(net_address c)" | awk '$3 > 50000 { found = 1 } END { exit !found }'; }
 has_given_up() { ! is_sending; }
