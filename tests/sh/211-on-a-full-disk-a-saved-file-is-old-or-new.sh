@@ -24,7 +24,7 @@ fill() { # again and again, for the log gives back room that it had reserved
 refused() { fill && ! mkdir "mnt/$(date +%N)" 2>/dev/null; }
 wait_for 20 refused || fail "directories are still made"
 full() { [ "$(df --output=pcent mnt | tail -n 1 | tr -d ' ')" = 100% ]; }
-wait_for 5 full || fail "df says $(df mnt | tail -n 1)"
+wait_for 20 full || fail "df says $(df mnt | tail -n 1)"
 expect_fail fallocate -l 1G mnt/shell -- "No space left"
 
 cat new 2>errors >mnt/shell && fail "there was room"

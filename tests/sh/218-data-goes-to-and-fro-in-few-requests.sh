@@ -9,7 +9,7 @@ mkdir mnt
 mounts="$mounts $T/mnt"
 mount_logs=$T/requests
 raftfs -d -o data="$T/store" mnt >requests 2>&1 &
-wait_for 20 is_mounted "$T/mnt" || fail "mount"
+wait_for 20 grep -q "mounted at=" requests || fail "mount" # it serves before it has set the read-ahead
 [ -w "/sys/class/bdi/$(mountpoint -d mnt)/read_ahead_kb" ] || skip "/sys cannot be written here"
 asked() { grep -c "opcode: $1 " requests; }
 

@@ -7,7 +7,8 @@ need_fuse
 mkdir src
 for i in $(seq 150); do seq "$i" $((i + 700)) >"src/$i"; done
 touch -d 2001-01-01 src/*
-tar cf files.tar src || fail "tar"
+{ echo src && seq -f src/%g 150; } | tar cf files.tar --no-recursion -T - || fail "tar" # not in the order of readdir
+is_dead() { ! stat -f mnt; }
 
 found=0
 for at in 20 90; do
@@ -18,6 +19,7 @@ for at in 20 90; do
     wait_for 60 [ -s "mnt/$at/src/$at" ] || fail "tar does not get there"
     kill -KILL "$(mount_pid "$T/mnt")" || fail "no raftfs"
     wait $!
+    wait_for 30 is_dead || fail "raftfs still serves" # tar may have ended before the kill
     raftfs -o data="$T/store" "$T/mnt" || fail "mount after a killed raftfs"
     for f in "mnt/$at/src"/*; do
         [ "$(stat -c %Y "$f")" = "$(stat -c %Y src/1)" ] || continue

@@ -10,7 +10,7 @@ cluster_start 3
 await_level cluster
 for kind in $kinds second; do mount_kind "$kind"; done
 cat >exits.py <<'END'
-import fcntl, os, resource, signal, sys, threading
+import fcntl, os, resource, signal, sys, threading, time
 from pathlib import Path
 from callers import Program, Witnesses, await_all, new_file, start_calls, stopped
 
@@ -75,22 +75,30 @@ def is_unlocked(p):
     return True
 
 
-killed = [*jobs("many", MANY, False, die), *jobs("locks", 30, True, die), *jobs("abort", 2, True, os.abort)]
+killed = [*jobs("many", MANY, False, die), *jobs("locks", 30, True, die)]
+aborted = [*jobs("abort", 2, True, os.abort)]
 killed_in_exec = [*jobs("killed-exec", 30, False, execute)]
 executing = [*jobs("exec", 1, False, execute)]
-exiting = [*jobs("exit", 5, False, lambda: None), *jobs("thread", 1, False, exit_in_thread), *jobs("handler", 1, False, exit_in_handler)]
+exiting = [*jobs("exit", 5, False, lambda: None), *jobs("thread", 1, False, exit_in_thread),
+           *jobs("handler", 1, False, exit_in_handler)]
 witnesses = Witnesses(mounts)
-everybody = killed + killed_in_exec + executing + exiting
+# They write before the outage, in which a write could wait. A timer stores the files after a second, in this order.
+everybody = killed + killed_in_exec + executing + exiting + aborted
+killed += aborted
 for p in everybody:
+    p.began = time.monotonic()
     p.go()
     p.await_step()
 
 with stopped(nodes[0]), stopped(nodes[1]):
+    may_be_stored = [p.dir for p in everybody if time.monotonic() - p.began > 0.9]
     start_calls(everybody)
     for p in killed_in_exec:
         p.kill(signal.SIGKILL)
     witnesses.outlast()
     early = [p.dir for p in exiting + executing if p.has_ended()]
+    if early and set(early) <= set(may_be_stored):
+        sys.exit(os.EX_TEMPFAIL)
     assert not early, f"these have not waited: {early}"
     await_all("ended", Program.has_ended, killed + killed_in_exec)
     if is_long:
@@ -104,9 +112,16 @@ for p in exiting if is_long else ():
     log = Path(f"{p.mount}.log").read_text()
     assert all(f"-inum {os.stat(f'second/{name}').st_ino})" in log for name in p.names), f"the log lacks files of {p.dir}"
 END
-majority=$(for i in $(majority_without guest.log); do node_pid "$i"; done)
-# shellcheck disable=SC2086 # a list
-PYTHONPATH=$top/tests/lib python3 "$T/exits.py" "$majority" "$(by_tier short long)" $kinds || fail "an exit has gone wrong"
+for _ in 1 2 3; do
+    majority=$(for i in $(majority_without guest.log); do node_pid "$i"; done)
+    # shellcheck disable=SC2086 # a list
+    PYTHONPATH=$top/tests/lib python3 "$T/exits.py" "$majority" "$(by_tier short long)" $kinds
+    status=$?
+    [ $status = 75 ] || break
+    say "the files were stored before the outage"
+    for kind in $kinds; do rm -r "$kind/$kind"-* || fail "remove the files"; done
+done
+[ "$status" = 0 ] || fail "an exit has gone wrong"
 for kind in $kinds; do
     grep -q "no longer waits for a file" "$kind.log" || fail "$kind has logged no file"
     unmount "$T/$kind" || fail "unmount"

@@ -11,10 +11,14 @@ cluster_start 1
 programs_for_all installed
 PATH=$T/installed:$PATH
 mkdir mnt && mounts="$mounts $T/mnt"
+times_mounted() { grep -c " mounted at=" mnt.log; }
+has_mounted() { [ "$(times_mounted)" -gt "$1" ]; }
+: >mnt.log
 foreground() { # OPTIONS
+    before=$(times_mounted)
     raftfs -f -o "conf=$T/cluster/client.conf,$1" "$T/mnt" 2>>mnt.log &
     holder=$!
-    wait_for 30 [ -d mnt/jobs ] || fail "mount"
+    wait_for 30 has_mounted "$before" && [ -d mnt/jobs ] || fail "mount" # it serves before it listens for --restart
 }
 has_ended() { ! grep -qs . "/proc/$1/cmdline"; }
 is_unmounted() { ! is_mounted "$1"; }
@@ -88,7 +92,8 @@ if [ "$(id -u)" = 0 ]; then
     chown -R 65534:65534 home
     foreground auto_unmount
     ! $as_user raftfs --restart mnt 2>/dev/null || fail "another user has restarted root's mount"
-    mknod -m 666 fuse c 10 229 && mount --bind fuse /dev/fuse && tmpfs="$tmpfs /dev/fuse" || skip "the rest: cannot make a /dev/fuse for all"
+    mknod -m 666 fuse c 10 229 && mount --bind fuse /dev/fuse && tmpfs="$tmpfs /dev/fuse" ||
+        skip "the rest: cannot make a /dev/fuse for all"
 fi
 $as_user raftfs -o "data=$T/home/store" "$T/home/mnt" && $as_user touch home/mnt/f || fail "mount"
 expect_restart

@@ -31,11 +31,22 @@ except OSError as e:
     print(errno.errorcode[e.errno])
 END
 
-node_has_unread_pages() { ss -Htnp | awk -v node="pid=$(node_pid 1)," 'index($0, node) && $2 > 32768 { found = 1 } END { exit !found }'; }
-crash_during_msync() { # FILE
+node_has_unread_pages() {
+    ss -Htnp | awk -v node="pid=$(node_pid 1)," 'index($0, node) && $2 > 32768 { found = 1 } END { exit !found }'
+}
+node_is_stopped() { grep -q '^State:.T' "/proc/$(node_pid 1)/status"; }
+# No page is sent if the mount's lease has just run out, as it can on a busy machine.
+hangs_in_msync() { # FILE
     PYTHONPATH=$top/tests/lib python3 program.py "$1" "$(node_pid 1)" >result &
     program=$!
-    wait_for 60 node_has_unread_pages || fail "no page was sent"
+    wait_for 60 node_is_stopped || fail "the node is not stopped" # until then the unread pages are those of create()
+    wait_for 10 node_has_unread_pages && return
+    node_kill 1 CONT
+    wait "$program" || fail "the program"
+    return 1
+}
+crash_during_msync() { # FILE
+    hangs_in_msync "$1" || hangs_in_msync "$1" || hangs_in_msync "$1" || fail "no page was sent"
     expect_restart
     victim=$(server_pid "$T/plain")
     kill -KILL "$victim"

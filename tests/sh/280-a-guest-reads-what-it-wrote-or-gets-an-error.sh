@@ -29,20 +29,32 @@ node_start_and_meet "$old"
 same "$(cat guest/locked)" stored "the locked file"
 
 say "a node is killed, and comes back"
-old=$(serving_node)
-pid=$(node_pid "$old")
-python3 - "$pid" <<'EOF' &
-import os, select, signal, sys
+cat >kill.py <<'EOF'
+import os, select, signal, sys, time
 node = os.pidfd_open(int(sys.argv[1]))
-for name in "f.new", "log":
-    os.write(os.open("guest/" + name, os.O_WRONLY | os.O_CREAT), b"newer\n")
+files = [os.open("guest/" + name, os.O_WRONLY | os.O_CREAT) for name in ("f.new", "log")]
+began = time.monotonic()
+for fd in files:
+    os.write(fd, b"newer\n")
 signal.pidfd_send_signal(node, signal.SIGKILL)
+took = time.monotonic() - began
 select.select([node], [], [])
+if took > 0.9:  # The buffers may have been stored.
+    sys.exit(os.EX_TEMPFAIL)
 EOF
-program=$!
-wait "$pid" 2>/dev/null
-node_start_and_meet "$old"
-wait $program || fail "the program" # its exit waits for the end of the node's session
+for _ in 1 2 3; do
+    old=$(serving_node)
+    pid=$(node_pid "$old")
+    python3 kill.py "$pid" &
+    program=$!
+    wait "$pid" 2>/dev/null
+    node_start_and_meet "$old"
+    wait $program # its exit waits for the end of the node's session
+    status=$?
+    [ $status = 75 ] || break
+    wait_for 30 rm -f guest/f.new guest/log || fail "remove the files"
+done
+same "$status" 0 "the program's status"
 expect_restart
 wait_for 30 raftfs --restart "$T/guest" || fail "restart the guest" # it refuses until its failover has ended
 same "$(stat -c %s guest/f.new)" 6 "the size"

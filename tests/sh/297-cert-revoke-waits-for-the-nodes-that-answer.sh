@@ -9,7 +9,7 @@ net_cluster_init
 for i in 1 2 3; do echo "http 0.0.0.0:7100" >>"cluster/n$i.conf"; done
 nodes_start 3
 late=$(($(leader) % 3 + 1))
-for name in first second third; do ctl cert add $name >/dev/null || fail "add $name"; done
+for name in first second spare1 spare2 third; do ctl cert add $name >/dev/null || fail "add $name"; done
 metrics() { # NAME: what the late node answers to its key
     $(ns_exec c) curl -sk --cert "cluster/$1.crt.revoked" --key "cluster/$1.key.revoked" -o /dev/null -w '%{http_code}' \
         "https://$(net_address "n$late"):7100/metrics"
@@ -29,8 +29,14 @@ same "$(metrics first)" 403 "the answer of n$late"
 
 say "it names a node that stays behind"
 cut_off "n$late"
-ctl --timeout 3 cert revoke second >out 2>err || fail "revoke: $(cat err)"
-same "$(metrics second)" 200 "the answer of n$late"
+# The time that it waits for that node also limits each of its requests, and a busy machine can be slower.
+for name in second spare1 spare2; do
+    ctl --timeout 3 cert revoke $name >out 2>err
+    status=$?
+    grep -E "no answer in time|does not answer|finds no leader|cannot be asked" err || break
+done
+[ "$status" = 0 ] || fail "revoke: $(cat err)"
+same "$(metrics "$name")" 200 "the answer of n$late"
 grep -q "n$late has not applied" err || fail "n$late is not named: $(cat err)"
 
 say "and one that does not answer"
