@@ -5,14 +5,16 @@
 # described; a running node and a stranger's directory are refused. Nothing is changed.
 . "$(dirname "$0")/lib.sh"
 cluster_start 1
-ctl put 7:hello world || fail "put"
-ctl put 7:tab "$(printf 'a\tb')" || fail "put"
-ctl put 9:other thing || fail "put"
+await_level cluster # its flush would take the keys along
 
 say "a running node is left alone"
 expect_fail raftfsctl dump wal "$T/cluster/n1" -- "is in use"
 expect_fail raftfsctl dump state "$T/cluster/n1/groups/0" -- "is in use"
 
+# The kill follows at once: an idle node flushes.
+ctl put 7:hello world || fail "put"
+ctl put 7:tab "$(printf 'a\tb')" || fail "put"
+ctl put 9:other thing || fail "put"
 node_kill 1
 sums() { find "$T/cluster/n1" -type f -exec md5sum {} + | sort; }
 sums >before
@@ -59,9 +61,14 @@ say "state that was flushed"
 node_start 1
 wait_for 20 ctl status || fail "n1 does not start"
 head -c 1000000 /dev/urandom >million
-for i in $(seq 18); do ctl put "7:big$i" - <million || fail "put big$i"; done
-flushed() { ctl status --json | jq -e '.nodes[0].counters.flushes > 0'; }
-wait_for 20 flushed || fail "no flush"
+ctl put 7:big1 - <million && big=$(ctl status --json | jq -e '.groups[0].applied | select(. > 0)') || fail "put big1"
+for i in $(seq 2 18); do ctl put "7:big$i" - <million || fail "put big$i"; done
+# A node that ends gives up a flush that is under way. A `start` record in its log marks the end of one.
+flushed() {
+    rm -rf copy && cp -r "$T/cluster/n1/wal" copy &&
+        raftfsctl dump wal --json copy | jq -se --argjson big "$big" 'any(.[]; .type == "start" and .index >= $big)'
+}
+wait_for 30 flushed || fail "no flush"
 ctl put 7:last one || fail "put"
 node_kill 1 TERM
 stopped() { raftfsctl dump state "$T/cluster/n1" >state; }

@@ -7,6 +7,7 @@
 . "$top/tests/lib/flip.sh"
 groups=0 # what is damaged is group 0
 cluster_start 3
+await_level cluster # it causes a flush, and a bad byte in an entry that was flushed is no damage
 head -c 1000000 /dev/urandom >million
 n=0
 put_some() { # MORE
@@ -25,12 +26,14 @@ note() { ctl status --json | jq -r ".nodes[] | select(.node == $1) | .note"; }
 says() { grep -q -- "$2" "n$1.log"; }
 expect_says() { says "$1" "$2" || fail "n$1 does not say: $2"; }
 has_note() { note "$1" | grep -q "$2"; }
+agree() { ctl check >check; }
+expect_agreement() { wait_for 20 agree || { cat check; fail "the replicas differ"; }; }
 
-# A byte in the middle of the log in directory $1, in the data of a record: small ones end before it.
+# A byte in the middle of the log in directory $1, in the data of a record.
 spoil_log() {
-    raftfsctl dump wal "$1" >wal || fail "dump wal"
-    at=$(sed -n 's/^  batch [0-9]* at offset \([0-9]*\): [0-9]\{3,\} bytes.*/\1/p' wal | sed -n 4p)
-    printf X | dd of="$1/wal/0000000000000001.seg" bs=1 seek=$((at + 90)) conv=notrunc 2>/dev/null
+    segment=$1/wal/0000000000000001.seg
+    at=$(grep -obaF -m 1 "value 3" "$segment" | sed 's/:.*//; q')
+    [ -n "$at" ] && printf X | dd of="$segment" bs=1 seek="$at" conv=notrunc 2>/dev/null || fail "spoil the log in $1"
 }
 
 # N is repaired, and a full member: all is there, and goes on, when another one dies.
@@ -47,8 +50,11 @@ expect_repaired() {
     : >"n$1.log"
 }
 
+# A follower may lag. The victim needs these entries, and a later batch, or the damage would pass for a torn tail.
 put_some 30
+expect_agreement
 ctl put 7:million - <million || fail "put"
+expect_agreement
 victim=$(($(leader) % 3 + 1))
 other=$((victim % 3 + 1)) third=$(((victim + 1) % 3 + 1))
 
@@ -75,7 +81,7 @@ node_kill $victim
 for f in "$T/cluster/n$victim/groups/0/MANIFEST-"*; do echo rubbish >"$f"; done
 node_start $victim
 expect_repaired $victim
-[ -e "$T/cluster/n$victim/groups/0.damaged" ] && fail "what was put aside is still there"
+wait_for 20 [ ! -e "$T/cluster/n$victim/groups/0.damaged" ] || fail "what was put aside is still there"
 
 say "a state in which something cannot be read"
 wait_for 30 has_maps "cluster/n$victim/groups/0" || fail "nothing was flushed"
@@ -93,7 +99,7 @@ rm -r "$T/cluster/n$victim/wal"
 node_start $victim
 wait_for 20 says $victim 'damaged gid=0' || fail "it does not say it"
 expect_repaired $victim
-ctl check >check || { cat check; fail "the replicas differ"; }
+expect_agreement
 
 say "a lone node refuses, and changes nothing"
 for i in 1 2 3; do node_kill $i; done
@@ -103,6 +109,7 @@ pid=$!
 kill_at_end "$pid"
 lone() { raftfsctl -c "$T/lone/admin.conf" "$@"; }
 wait_for 20 lone status || fail "no leader"
+await_level lone
 for i in $(seq 10); do lone put "7:k$i" "value $i" || fail "put"; done
 kill -KILL $pid
 wait $pid 2>/dev/null

@@ -15,6 +15,9 @@ mkdir copy && cp -a mnt/dir mnt/jobs/count/out copy || fail "copy"
 unmount "$T/mnt" || fail "unmount"
 
 expect_fail raftfsctl rescue "$T/cluster/n1" "$T/new" -- "is in use"
+# The other two can commit without n1. Once all replicas agree, it has everything.
+await_shards
+wait_for 30 ctl check || fail "check: $(ctl check)"
 for i in 1 2 3; do node_kill $i; done
 sums() { find cluster/n1 -type f -exec md5sum {} + | sort; }
 sums >before
@@ -31,7 +34,7 @@ sums | cmp - before || fail "the old directory was changed"
 raftfsd -c "$T/new/n1.conf" >n1.log 2>&1 &
 kill_at_end $!
 wait_for 20 raftfsctl -c "$T/new/admin.conf" status || fail "it does not serve"
-raftfsctl -c "$T/new/admin.conf" check >/dev/null || fail "check"
+wait_for 20 raftfsctl -c "$T/new/admin.conf" check || fail "check"
 
 say "an old node that is found again is no part of it"
 node_start 2
