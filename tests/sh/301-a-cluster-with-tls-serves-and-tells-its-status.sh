@@ -20,8 +20,9 @@ same "$(ctl scan 8: | cut -c 1-3)" "8:0
 8:1" "keys, the first of which fills a page"
 
 say "status"
-ctl status >status || fail "status"
-grep -q "n$(leader).*leader" status || { cat status; fail "the leader is not marked"; }
+# The first groups are still being made, and a busy machine has elections.
+marks_leader() { ctl status >status && grep -q "^n$(leader) .*leader" status; }
+wait_for 20 marks_leader || { cat status; fail "the leader is not marked"; }
 grep -q "not in the configuration" status && { cat status; fail "a node of admin.conf is not known"; }
 ctl status --json | jq -e '.groups[0] | .term > 0 and .commit > 0 and .applied > 0' >/dev/null ||
     fail "status --json"

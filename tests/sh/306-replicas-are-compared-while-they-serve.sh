@@ -18,13 +18,15 @@ say "all agree"
 wait_for 20 agree || { cat out; fail "check"; }
 grep -q '^3 replicas agree at index [1-9][0-9]* ([1-9][0-9]* keys, [1-9][0-9]* bytes)$' out ||
     { cat out; fail "what check says"; }
-ctl check --json | jq -e '.agree and (.replicas | length == 3)' >/dev/null || fail "json"
+agree_in_json() { ctl check --json | jq -e '.agree and (.replicas | length == 3)'; }
+wait_for 20 agree_in_json || fail "json"
 
 say "one node down: named, and the status says that not all was checked"
 node_kill 2
-if ctl check >out; then fail "a check of two of three counts as complete"; fi
+two_agree() { ctl check >out; outcome=$?; grep -q '^2 replicas agree at index' out; }
+wait_for 20 two_agree || { cat out; fail "the other two"; }
+[ "$outcome" != 0 ] || fail "a check of two of three counts as complete"
 grep -q '^n2 was NOT CHECKED: ' out || { cat out; fail "n2 is not named"; }
-grep -q '^2 replicas agree at index' out || { cat out; fail "the other two"; }
 
 say "a row planted in its store while it is down is found"
 "$plant" "$T/cluster/n2/groups/0" 7 planted rotten || fail "plant"

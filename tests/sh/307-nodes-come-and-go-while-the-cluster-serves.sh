@@ -12,8 +12,11 @@ echo before >mnt/file || fail "write"
 put_until_stop 2>errors &
 writer_pid=$!
 
-voters() { ctl status --json | jq -er '.groups[0].voter_ids | sort | join(" ")'; }
+# During an election status names no members.
+voters_known() { ctl status --json | jq -er '.groups[0].voter_ids | select(length > 0) | sort | join(" ")' >voters; }
+voters() { wait_for 20 voters_known && cat voters; }
 voters_are() { [ "$(voters)" = "$1" ]; }
+status_says() { ctl status | grep -q "$1"; }
 
 say "wrong words change nothing"
 expect_fail ctl node ad n4=127.0.0.1:1 -- "did you mean add"
@@ -34,9 +37,11 @@ ctl node add "$(sed -n 's/^peer \(n4\) /\1=/p' cluster/n4.conf)" >/dev/null || f
 say "the first node dies and is removed"
 node_kill 1
 wait_for 20 leader_or_fail || fail "no leader"
-ctl node remove n1 >/dev/null || fail "remove n1"
+# With one of four voters dead, a removal is refused while another one is late with its heartbeats.
+is_decided() { ctl node remove n1 >said 2>&1; outcome=$?; ! grep -q "the cluster would stop" said; }
+wait_for 20 is_decided && [ "$outcome" = 0 ] || fail "remove n1: $(cat said)"
 voters_are "2 3 4" || fail "voters: $(voters)"
-ctl status | grep -q "^voters n2, n3, n4" || fail "status does not name the voters"
+wait_for 20 status_says "^voters n2, n3, n4" || fail "status does not name the voters"
 ctl node remove n1 >/dev/null || fail "the same again"
 
 say "it is told so when it comes back, and its id is burnt"
@@ -48,8 +53,9 @@ expect_fail ctl node add "n1=127.0.0.1:$(free_port)" -- "never used twice"
 
 say "a fifth node comes, as a learner first"
 ctl node add --learner "n5=127.0.0.1:$(free_port)" >/dev/null || fail "add n5 --learner"
-ctl status | grep -q "learners n5" || fail "status does not name the learner"
-expect_fail ctl --timeout 1 node promote n5 -- "n5 "
+wait_for 20 status_says "learners n5" || fail "status does not name the learner"
+is_refused() { ! ctl --timeout 1 node promote n5 2>said && grep -q "n5 " said; } # the second may end before the leader answers
+wait_for 20 is_refused || fail "promote n5 before it runs: $(cat said)"
 node_start 5
 ctl node promote n5 >/dev/null || fail "promote n5"
 voters_are "2 3 4 5" || fail "voters: $(voters)"

@@ -22,8 +22,7 @@ lease() { ctl status --json | jq -er '.groups[0].lease'; }
 is_lease() { [ "$(lease)" = "$1" ]; }
 
 say "without the option there is none"
-same "$(lease)" off "the lease"
-leader >leads
+wait_for 20 is_lease off || fail "the lease: $(ctl status)"
 ctl put 7:x 0 || fail "put"
 ctl get 7:x >got || fail "get"
 same "$(counter lease_reads)" 0 "reads by lease"
@@ -31,9 +30,14 @@ same "$(counter lease_reads)" 0 "reads by lease"
 say "it is turned on node by node"
 lease_reads yes
 wait_for 20 is_lease holds || fail "no lease: $(ctl status)"
-ctl status | grep -q ", reads by lease$" || fail "the status does not say so: $(ctl status)"
-for n in 1 2 3; do ctl get 7:x >got || fail "get"; done
-[ "$(counter lease_reads)" -gt 0 ] || fail "no read was by lease"
+# The lease lapses whenever the heartbeats are late.
+status_says_so() { ctl status | grep -q ", reads by lease$"; }
+wait_for 20 status_says_so || fail "the status does not say so: $(ctl status)"
+reads_by_lease() {
+    ctl get 7:x >got || fail "get"
+    [ "$(counter lease_reads)" -gt 0 ]
+}
+wait_for 20 reads_by_lease || fail "no read was by lease"
 
 # A mount has its connection to the old leader open, so its read is among the first things that
 # one finds when it goes on; the other mount has written meanwhile.
@@ -60,7 +64,7 @@ unmount "$T/one" && unmount "$T/two" || fail "unmount"
 
 say "a restart of all without the option is as safe, and slower by a time-out only"
 lease_reads no
-same "$(lease)" off "the lease"
+wait_for 20 is_lease off || fail "the lease: $(ctl status)"
 same "$(ctl get 7:x)" 0 "the value"
 
 say "with read-from any the followers answer, too"

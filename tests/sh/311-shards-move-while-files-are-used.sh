@@ -79,11 +79,17 @@ step group join 1
 same "$(owned 1)" 256 "shards of group 1"
 step group join 2
 same "$(owned 1) $(owned 2)" "128 128" "shards of both groups"
-ctl status >said || fail "status: $(cat said)"
-grep -qx "configuration 2: 256 shards" said || fail "status does not tell the configuration: $(cat said)"
-same "$(awk '/^[12] / { print $6, ($7 > 0) }' said | tr '\n' ' ')" "128 1 128 1 " "shards and sizes in status"
-same "$(ctl status --json | jq -c '[.config, .shards, .shards_moving], [.groups[].shards]' | tr -d '\n')" \
-    "[2,256,0][0,128,128]" "numbers in status --json"
+# Status has these figures from the leaders, so an election hides them.
+status_tells() {
+    ctl status >said && grep -qx "configuration 2: 256 shards" said &&
+        [ "$(awk '/^[12] / { print $6, ($7 > 0) }' said | tr '\n' ' ')" = "128 1 128 1 " ]
+}
+wait_for 20 status_tells || fail "status does not tell the configuration, shards and sizes: $(cat said)"
+json_tells() {
+    ctl status --json | jq -c '[.config, .shards, .shards_moving], [.groups[].shards]' | tr -d '\n' >said
+    [ "$(cat said)" = "[2,256,0][0,128,128]" ]
+}
+wait_for 20 json_tells || fail "numbers in status --json: $(cat said)"
 
 say "configurations by number"
 ctl config >said || fail "config: $(cat said)"
@@ -140,7 +146,8 @@ same "$(owned 2)" 256 "shards of group 2"
 refused ctl group leave 2 -- "let another one join first"
 
 say "a node dies while shards move"
-victim=$(ctl status --json | jq -er '.groups[] | select(.gid == 1) | .leader')
+is_led() { victim=$(ctl status --json | jq -e '.groups[] | select(.gid == 1) | .leader | select(. > 0)'); }
+wait_for 20 is_led || fail "group 1 has no leader"
 ctl group join 1 --no-wait >said || fail "group join --no-wait: $(cat said)"
 node_kill "$victim"
 arrived() { [ "$(config '.moving | length')" = 0 ]; }

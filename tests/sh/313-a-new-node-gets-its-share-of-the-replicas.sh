@@ -11,7 +11,8 @@ all_lead() { ctl status --json | jq -e '[.groups[] | select(.gid > 0 and .leader
 wait_for 30 all_lead || fail "no groups: $(ctl status)"
 for i in $(seq 0 20 240); do ctl put "$i:key" "value $i" || fail "put"; done
 replicas() { find "cluster/n$1/groups" -maxdepth 1 -regex '.*/[1-9][0-9]*' | wc -l; }
-same "$(replicas 1) $(replicas 2) $(replicas 3)" "4 4 4" "replicas before"
+all_exist() { [ "$(replicas 1) $(replicas 2) $(replicas 3)" = "4 4 4" ]; } # a group serves with two of them
+wait_for 30 all_exist || fail "replicas before: $(ls cluster/n?/groups)"
 
 node_come 4 add "n4=127.0.0.1:$(free_port)"
 grep -q "rebalance to give it its share" come4.log || fail "what node add says: $(cat come4.log)"
@@ -42,13 +43,15 @@ leads() { ctl leader move --group "$gid" n5 >said; }
 wait_for 20 leads || fail "leader move: $(cat said)"
 for i in $(seq 0 20 240); do ctl put "$i:key" "value $i" || fail "put while a learner leads"; done
 ctl node remove n5 >said 2>&1 || fail "node remove n5: $(cat said)"
-same "$(ctl status --json | jq -c '[.groups[].members | length] | unique')" "[3,4]" "members of groups"
+has_left() { ctl status --json | jq -e '[.groups[].members | length] | unique == [3, 4]'; }
+wait_for 20 has_left || fail "members of groups: $(ctl status)"
 
 say "a node can be removed though the one dies that takes its replicas"
 node_come 6 add "n6=127.0.0.1:$(free_port)"
 node_kill 6
-ctl --timeout 20 node remove n4 >said 2>&1 || fail "node remove n4: $(cat said)"
-ctl --timeout 20 node remove n6 >said 2>&1 || fail "node remove n6: $(cat said)"
+# With one of four voters dead, a removal is refused while another one is late with its heartbeats.
+is_decided() { ctl --timeout 20 node remove "$1" >said 2>&1; outcome=$?; ! grep -q "the cluster would stop" said; }
+for node in n4 n6; do wait_for 20 is_decided $node && [ "$outcome" = 0 ] || fail "node remove $node: $(cat said)"; done
 
 say "the keys are there, also with a node less"
 node_kill 1

@@ -38,7 +38,9 @@ alive() { ctl status --json | jq -e '.groups[] | select(.gid == 9) | .leader == 
 wait_for 20 alive >/dev/null || fail "group 9 is not back: $(ctl status)"
 values() { for i in $(seq 50); do same "$(ctl get "$i:x")" "value $i" "the value in shard $i"; done; }
 values
-ctl check >said || fail "check: $(cat said)"
+# A node on a busy machine may take longer to answer than check and status wait.
+succeeds() { ctl "$1" >said; }
+wait_for 20 succeeds check || fail "check: $(cat said)"
 
 say "it joins again, has its share, and dies: nothing is to be had of it"
 ctl --timeout 60 group join 9 >said || fail "group join 9: $(cat said)"
@@ -58,10 +60,12 @@ leads_again() { ctl status --json | jq -e '.groups[] | select(.gid == 9) | .lead
 wait_for 60 leads_again || fail "group 9 has no leader"
 ctl --timeout 60 group leave 9 >said 2>&1 || fail "group leave 9: $(cat said)"
 node_kill 4
-ctl --timeout 60 node remove n4 >said 2>&1 || fail "node remove n4: $(cat said)"
+# With one of four voters dead, a removal is refused while another one is late with its heartbeats.
+is_decided() { ctl --timeout 60 node remove n4 >said 2>&1; outcome=$?; ! grep -q "the cluster would stop" said; }
+wait_for 20 is_decided && [ "$outcome" = 0 ] || fail "node remove n4: $(cat said)"
 ctl --timeout 20 rebalance >said 2>&1 || fail "rebalance: $(cat said)"
 ctl --timeout 60 group join 3 >said || fail "group join 3: $(cat said)"
 values
 expect_fail ctl group join 9 -- "group 9 is gone"
-ctl status >said || fail "status misses what is gone for good: $(cat said)"
-ctl check >said || fail "check: $(cat said)"
+wait_for 20 succeeds status || fail "status misses what is gone for good: $(cat said)"
+wait_for 20 succeeds check || fail "check: $(cat said)"

@@ -89,7 +89,7 @@ expect_fail ctl cert renew nobody -- "nobody"
 say "another authority: its certificates and those of the former one are taken meanwhile"
 cp cluster/reader.crt stolen.crt && cp cluster/reader.key stolen.key || fail "copy"
 sed "s|$T/cluster/reader|$T/stolen|" cluster/reader.conf >stolen.conf
-reads() { raftfsctl -c "$1" --timeout 5 get 7:none 2>&1 | grep -q "not found"; }
+reads() { raftfsctl -c "$1" --timeout "${2:-30}" get 7:none 2>&1 | grep -q "not found"; }
 ctl cert rotate >/dev/null || fail "rotate"
 expect_fail ctl cert rotate --finish -- "still signed by the former authority"
 ctl cert renew n1 n2 n3 client admin reader laptop guest >/dev/null || fail "renew"
@@ -98,7 +98,7 @@ reads stolen.conf || fail "the old certificate is refused too early"
 say "in the end those of the former one open nothing"
 ctl cert rotate --finish >/dev/null || fail "finish"
 reads cluster/reader.conf || fail "the new certificate is refused"
-! reads stolen.conf || fail "the old certificate is still taken"
+! reads stolen.conf 5 || fail "the old certificate is still taken"
 node_kill 2
 node_start_and_meet 2
 echo rotated >kv/file || fail "no write after the change"

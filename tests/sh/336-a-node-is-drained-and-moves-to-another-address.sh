@@ -19,8 +19,8 @@ ctl node drain "n$old" >said || fail "drain"
 grep -q "^n$old is drained: it leads nothing and can be stopped" said || { cat said; fail "what it says"; }
 leads "$old" >/dev/null && fail "n$old leads a group still"
 node_end "$old"
-ctl health >health
-same $? 1 "the exit status of health"
+is_degraded() { ctl health >health; [ $? = 1 ]; } # during an election it is 2
+wait_for 20 is_degraded || { cat health; fail "the exit status of health"; }
 grep -q "^n$old is drained.*start raftfsd there, then: raftfsctl node resume n$old" health ||
     { cat health; fail "no advice"; }
 
@@ -34,7 +34,8 @@ new=127.0.0.1:$(free_port)
 ctl node address "n$old" "$new" >said || fail "address"
 grep -q "^listen $new" "cluster/n$old.conf" || { cat said "cluster/n$old.conf"; fail "n$old.conf"; }
 node_start_and_meet "$old"
-ctl status | grep -q "^voters n1, n2, n3; drained n$old " || fail "status does not say that it is drained"
+is_shown() { ctl status | grep -q "^voters n1, n2, n3; drained n$old "; }
+wait_for 20 is_shown || fail "status does not say that it is drained"
 
 say "it gets no tasks of jobs"
 mkdir mnt/in && for i in $(seq 20); do echo "$i" >"mnt/in/$i"; done
@@ -49,5 +50,7 @@ ctl node resume "n$old" >/dev/null || fail "resume"
 moves() { ctl leader move "n$old"; }
 wait_for 20 moves || fail "it does not lead"
 echo after >>mnt/file || fail "append"
-same "$(raftfsctl -c "$T/old.conf" status --json | jq ".groups[0].leader")" "$old" "the leader by an old configuration"
+# An election may have taken the lead away again.
+is_found() { raftfsctl -c "$T/old.conf" status --json | jq -e ".groups[0].leader == $old" || { moves; false; }; }
+wait_for 20 is_found || fail "an old configuration does not find the leader: $(raftfsctl -c "$T/old.conf" status)"
 unmount "$T/mnt" || fail "unmount"

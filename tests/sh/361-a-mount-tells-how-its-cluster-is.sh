@@ -17,9 +17,10 @@ as_user() { setpriv --reuid 12345 --regid 12345 --clear-groups "$@"; }
 say "it is found by name, and not met by programs that walk the mount"
 same "$(ls -A a; find a -name '.raftfs*')" "jobs" "what is listed"
 same "$(ls -A "$about" | tr '\n' ' ')" "health locks quotas restarts sessions status version writeback " "what is in it"
-says_well "$about/health" || fail "the health: $(cat "$about/health")"
-grep -q "leader n1" "$about/status" || fail "status: $(cat "$about/status")"
-grep -q " raftfs $(hostname):$T/a$" "$about/sessions" || fail "sessions: $(cat "$about/sessions")"
+# A new cluster is degraded until its level has risen, and these files wait only two seconds for a node.
+wait_for 30 says_well "$about/health" || fail "the health: $(cat "$about/health")"
+wait_for 20 grep -q "leader n1" "$about/status" || fail "status: $(cat "$about/status")"
+wait_for 20 grep -q " raftfs $(hostname):$T/a$" "$about/sessions" || fail "sessions: $(cat "$about/sessions")"
 
 say "nobody changes it"
 for change in "rm -f $about/health" "rmdir $about" "mkdir $about" "mv $about x" "touch $about/x"; do
@@ -27,7 +28,8 @@ for change in "rm -f $about/health" "rmdir $about" "mkdir $about" "mv $about x" 
 done
 (echo x >"$about/health") 2>/dev/null && fail "it can be written"
 if [ -n "$options" ]; then
-    as_user cat "$about/health" | says_well - || fail "the health for other users"
+    is_well_for_user() { as_user cat "$about/health" | says_well -; }
+    wait_for 20 is_well_for_user || fail "the health for other users"
     as_user cat "$about/status" 2>/dev/null && fail "other users see addresses"
 fi
 

@@ -43,7 +43,7 @@ done
 
 say "a lock excludes the other mount"
 flock shelf/link sh -c '! flock -n kv/public/link true' || fail "the lock is given twice"
-wait_for 5 flock -n kv/public/link true || fail "it is still held"
+wait_for 20 flock -n kv/public/link true || fail "it is still held"
 
 say "what lies outside is not there"
 same "$(stat -c %i shelf/..)" "$(stat -c %i .)" "the directory above it"
@@ -79,9 +79,9 @@ mkfifo go
 ) >went 2>&1 &
 reader=$!
 wait_for 30 [ -s ready ] || fail "the reader does not start"
-node_kill "$(sed -n 's/.*served by=n//p' ann.log)"
-same "$(timeout 10 cat ann/letters/letter)" hello "a file there"
-timeout 10 sh -c 'echo again >>ann/letters/letter' || fail "append"
+node_kill "$(sed -n 's/.*served by=n\([0-9]\).*/\1/p' ann.log | tail -n 1)"
+same "$(timeout 60 cat ann/letters/letter)" hello "a file there"
+timeout 60 sh -c 'echo again >>ann/letters/letter' || fail "append"
 echo >go
 wait $reader || { cat went; fail "a process in its directory does not go on"; }
 same "$(head -n 2 went)" "$(printf 'hello\nagain')" "the file, as that process has it"

@@ -17,8 +17,10 @@ say "session list shows a guest and a read-only mount"
 listed() { ctl session list | grep -q "$1"; }
 wait_for 20 listed "$T/guest  (guest of /d, served by n1)" || fail "no guest: $(ctl session list)"
 wait_for 20 listed "$T/reader  (read-only)" || fail "no read-only mount: $(ctl session list)"
-grep -q "$T/guest  (guest" kv/.raftfs/sessions || fail "no guest in .raftfs/sessions"
-same "$(ctl session list --json | jq -r '.[] | select(.kind == "guest") | .directory')" /d "the guest in JSON"
+# The list leaves out the mounts of a node that takes two seconds to answer.
+wait_for 20 grep -q "$T/guest  (guest" kv/.raftfs/sessions || fail "no guest in .raftfs/sessions"
+in_json() { [ "$(ctl session list --json | jq -r '.[] | select(.kind == "guest") | .directory')" = /d ]; }
+wait_for 20 in_json || fail "the guest in JSON: $(ctl session list --json)"
 expect_fail raftfsctl -c "$T/cluster/admin.conf" session evict "$(uname -n):$T/guest" -- "cert revoke"
 unmount "$T/reader" || fail "unmount"
 unlisted() { ! listed "$1"; }
