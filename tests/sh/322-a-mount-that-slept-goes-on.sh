@@ -38,8 +38,10 @@ exec 5>go
 wait_for 20 grep -q held program.out || { cat program.out; fail "no lock"; }
 
 say "raftfs stands still until its session has ended"
-before=$(sessions)
-session_ended() { [ "$(sessions)" -lt "$before" ]; }
+# A count would not do: the node opens a session for jobs some time after the first mount.
+has_session() { ctl session list >listed && grep -q "^[0-9].*$T/a" listed; }
+session_ended() { ctl session list >listed && ! grep -q "^[0-9].*$T/a" listed; }
+wait_for 20 has_session || fail "no session: $(cat listed)"
 kill -STOP "$raftfs"
 wait_for 90 session_ended || fail "the session lives on"
 kill -CONT "$raftfs"

@@ -20,10 +20,11 @@ mkdir -m 777 mnt/open
 cat >close.pl <<'PL'
 $| = 1;
 open(my $f, ">", "mnt/open/f") or die "open: $!";
-syswrite($f, "text");
+syswrite($f, "te");
 print "open\n";
 <STDIN>;
 print "closes\n";
+syswrite($f, "xt") or print "$!\n"; # the first write may have been flushed before the node stopped
 print close($f) ? "closed\n" : "$!\n";
 PL
 mkfifo go

@@ -29,10 +29,11 @@ mkfifo go
 reader=$!
 looked() { [ "$(wc -l <first)" = 2 ]; }
 wait_for 10 looked || fail "no process in b/d"
-before=$(sessions)
+# A count would not do: each node opens a session for jobs some time after the first mount.
+has_session() { ctl --timeout 20 session list >listed && grep -q "^[0-9].*$T/b" listed; }
 kill -STOP "$raftfs"
 change 1 || fail "a cannot change what b has seen"
-same "$(sessions)" "$before" "sessions when a was done"
+has_session || fail "a has waited for the end of b's session: $(cat listed)"
 echo >go
 see b >seen &
 second=$!
@@ -43,10 +44,9 @@ same "$(cat ./then)" "$(cd a/d && inside <written.txt)" "what a process sees tha
 same "$(cat text)" "text 1" "what it reads"
 
 say "killed"
-before=$(sessions)
 kill -KILL "$(mount_pid "$T/b")"
 change 2 || fail "a cannot change what b had seen"
-same "$(sessions)" "$before" "sessions when a was done"
+has_session || fail "a has waited for the end of b's session: $(cat listed)"
 same "$(cat a/d/written.txt a/d/replaced.txt)" "text 2
 2" "what a wrote"
 unmount "$T/a" || fail "unmount"

@@ -19,6 +19,8 @@ kill -TERM $daemon
 wait $daemon || fail "raftfs ended with status $?"
 exec 3>&- 4<&- 5<&-
 same "$(cat other/f)" text "what was written"
-same "$(ctl session list | grep -c "$T/mnt")" 0 "sessions of the mount"
+# raftfs waits only a second for the answer. A session that it has not closed lasts for 30.
+is_closed() { ctl session list >listed && ! grep -q "$T/mnt" listed; }
+wait_for 10 is_closed || fail "its session stays: $(cat listed)"
 flock -n other/f true || fail "its lock stays"
 unmount "$T/other" || fail "unmount"

@@ -35,33 +35,40 @@ burst_and_stop() { made=$("$python" burst.py "a/$1" "$server") || fail "no burst
 count() { find "$1" -mindepth 1 | wc -l; }
 health_says() { ctl health | grep -F "$T/a" | grep -q "$1"; }
 is_healthy() { health >health; }
+# As the node has it. The mount counts a delegation as clean before it has told the node.
+none_is_dirty() { ctl status --json | jq -e '.nodes[0].reachable and .delegations.dirty == 0' >/dev/null; }
 
 say "it is stopped with a log: others wait there, and nowhere else"
 mkdir b/elsewhere || fail "mkdir"
-burst_and_stop paused
+# After 100 ms without a change the mount marks its delegation clean, and the signal may come later than that.
+for paused in $(seq -f paused%g 10); do
+    burst_and_stop "$paused"
+    none_is_dirty || break
+    kill -CONT "$server"
+done
 # First, because the kernel keeps changes out of a directory while a lookup in it waits.
 echo free >b/file || fail "a change in the root"
-ls b/paused >/dev/null &
+ls "b/$paused" >/dev/null &
 interrupted=$!
 wait_for 20 health_says 'others have waited' || fail "health does not name the mount: $(ctl health)"
 echo free >b/elsewhere/file && ls -f b b/jobs >/dev/null || fail "what it does not hold"
 kill -TERM $interrupted || fail "ls has not waited"
 wait $interrupted
 same $? 143 "the status of an interrupted ls"
-count b/paused >counted &
+count "b/$paused" >counted &
 waiting=$!
 
 say "it continues: nothing is lost"
 kill -CONT "$server"
 wait $waiting || fail "ls"
 same "$(cat counted)" "$made" "files"
-touch a/paused/more && sync a || fail "a change after the pause"
+touch "a/$paused/more" && sync a || fail "a change after the pause"
 wait_for 20 is_healthy || fail "health: $(cat health)"
 
 say "it is stopped while idle: its delegation ends with its lease, and its session stays"
 burst_and_stop idle
 kill -CONT "$server"
-is_clean() { [ "$(writeback_stat a dirty)" = 0 ]; }
+is_clean() { [ "$(writeback_stat a dirty)" = 0 ] && none_is_dirty; }
 wait_for 20 is_clean || fail "its delegations stay dirty"
 [ "$(writeback_stat a delegations)" -gt 0 ] || fail "it holds nothing"
 before=$(sessions)
