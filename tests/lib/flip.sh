@@ -14,5 +14,6 @@ flip() { printf XXXX | dd of="$1" bs=1 seek="$2" conv=notrunc 2>/dev/null; }
 value() { tail -c +$(($1 + 1)) million; }
 has_value() { value "$1" >"$T/.value" && ctl get "$2" | head -c $((1000000 - $1)) | cmp -s - "$T/.value"; }
 tables_of_maps() { find "$1" -maxdepth 1 -name '*.sst' -size +24k; }
-has_maps() { tables_of_maps "$1" | grep -q .; }
+# A table is written before the manifest names it. A node that is killed in between does not use it.
+has_maps() { tables_of_maps "$1" | grep -q . && [ -z "$(find "$1" -maxdepth 1 -name '*.sst' -newer "$1/$(cat "$1/CURRENT")")" ]; }
 flip_maps() { tables_of_maps "$1" | while read -r table; do flip "$table" $(($(stat -c %s "$table") / 2)); done; }

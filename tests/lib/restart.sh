@@ -38,7 +38,7 @@ upgrade() {
     raftfs --restart "$1" || fail "raftfs --restart $1"
 }
 # The restart is logged before the new process has its name. Until then server_pid gives the holder.
-has_successor() (next=$(server_pid "$1") && [ "$next" != "$2" ] && [ "$next" != "$(mount_pid "$1")" ] && restarts_are_logged)
+has_successor() (next=$(pgrep -n -x -P "$(mount_pid "$1")" raftfs-server) && [ "$next" != "$2" ] && restarts_are_logged)
 crash() {
     expect_restart
     victim=$(server_pid "$1")

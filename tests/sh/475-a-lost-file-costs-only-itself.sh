@@ -17,9 +17,7 @@ expect_well() {
     wait_for 30 ctl check || fail "check: $(ctl check)"
 }
 for i in $(seq 18); do value "$i" | ctl put "7:k$i" - || fail "put"; done
-# A table is written before the manifest names it. A node that is killed in between knows none of the page files.
-has_flushed() { has_maps "$1" && [ -z "$(find "$1" -name '*.sst' -newer "$1/$(cat "$1/CURRENT")")" ]; }
-for i in 1 2 3; do wait_for 30 has_flushed "$(store $i)" || fail "n$i has flushed nothing"; done
+for i in 1 2 3; do wait_for 30 has_maps "$(store $i)" || fail "n$i has flushed nothing"; done
 
 say "one file is gone, and another is short"
 for i in 1 2; do node_kill $i; done
