@@ -537,11 +537,11 @@ TEST(a_coordinator_that_goes_on_late_changes_no_result)
         if (!strstr(rig_read(&g, "/www/words/part-00000"), "gnu") ||
             !strstr(rig_read(&g, "/jobs/top/out/part-00000"), "gnu"))
             fail_msg("after %d writes", before);
+        mr_service_lead(g.node[2], false); /* or the two would depose each other every second */
         rig_lead(&g, 1);
         rig_put(&g, "/in/b", "hen\n");
         T_EVENTUALLY(shows(&g, "ant\t1\nbee\t1\ncow\t1\ndog\t1\nhen\t1\n"));
         T_EVENTUALLY(strstr(rig_read(&g, "/www/words/part-00000"), "hen"));
-        mr_service_lead(g.node[2], false);
         rig_end(&g);
     }
 }
