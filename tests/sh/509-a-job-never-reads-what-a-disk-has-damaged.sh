@@ -15,7 +15,8 @@ cp text mnt/ && sync mnt/text || fail "cp"
 
 say "bytes change in each page file of a follower"
 victim=$(($(leader) % 3 + 1))
-flushed() { [ "$(find "$T/cluster/n$victim/groups/0" -name '*.sst' | wc -l)" -gt 0 ]; }
+# It may lag, and the rise of the level has left a table already.
+flushed() { find "$T/cluster/n$victim/groups/0" -name '*.sst' -newer text | grep .; }
 wait_for 60 flushed || fail "nothing was flushed"
 node_end $victim
 for f in "$T/cluster/n$victim/groups/0/"*.pages; do

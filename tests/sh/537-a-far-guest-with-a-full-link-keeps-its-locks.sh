@@ -35,9 +35,9 @@ wait_for 30 is_full || fail "the link is not full"
 
 node_end "$(serving far.log)"
 for pid in $writers; do wait "$pid" || fail "a writer has failed"; done
+echo after >&3 && echo after >&4 || fail "write" # the old node may end before the move is logged
 same "$(moves far.log)" 1 "the moves with all files"
 ! grep 'out of reach' far.log || fail "the guest reports an outage"
-echo after >&3 && echo after >&4 || fail "write"
 ! flock -n kv/home/locked true || fail "the lock is free"
 : >released
 exec 3>&- 4>&-

@@ -14,7 +14,15 @@ PATH=$released
 node_start 1
 await_level cluster
 PATH=$present
-refused() { expect_fail ctl --timeout 2 cert add desk --uids 1000-1999 -- "needs feature level $((its_level + 1))"; }
+# The command spends its whole time-out on waiting for the level, and a busy node may not answer within a short one.
+reaches_node() {
+    ctl --timeout 2 cert add desk --uids 1000-1999 2>refusal && return
+    ! grep "needs the running cluster" refusal
+}
+refused() {
+    wait_for 20 reaches_node && [ ! -e cluster/desk.crt ] && grep -q "needs feature level $((its_level + 1))" refusal ||
+        fail "it is not refused for the level: $(cat refusal)"
+}
 refused
 ctl upgrade hold >ctl.log || fail "upgrade hold"
 node_end 1

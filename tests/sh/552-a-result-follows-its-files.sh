@@ -23,7 +23,8 @@ is_true() { [ "$(result)" = "$(truth)" ]; }
 follows() { # WHAT
     wait_for 60 is_true || { cat mnt/jobs/pages/status mnt/jobs/pages/error; fail "after $1: $(result)"; }
 }
-lines() { for i in $(seq 50); do echo "user$i /page$((i * $1 % 17))"; done; }
+# In one write: the mount flushes after a second, and an update would count the lines that have arrived.
+lines() { seq 50 | awk -v n="$1" '{ print "user" $1, "/page" $1 * n % 17 }'; }
 for n in $(seq 20); do lines "$n" >"mnt/logs/day$n"; done
 cp pages.job mnt/jobs/ || { cat mnt/jobs/last-error; fail "cp pages.job"; }
 follows "the start"

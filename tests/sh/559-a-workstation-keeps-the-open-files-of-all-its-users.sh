@@ -26,7 +26,7 @@ def open_as(uid, groups, path):
     return files[0], reader
 def pause(word):
     print(word)
-    open("gate").close()
+    open("gate").read()  # until the shell has closed it, or the next pause would not wait
 files = open_as(4001, [], "desk/ann/f"), open_as(4002, [4500], "desk/team/f")
 fcntl.flock(files[1][0], fcntl.LOCK_EX)
 os.seteuid(4001)

@@ -48,15 +48,15 @@ reduces: 10
 JOB
 cmp indexer.want indexer || fail "indexer: differs"
 
-# Each task shows itself in ./now and ends when it has seen another one there, or when none comes for long.
+# Each task shows itself in ./now and ends when it has seen another one there, or when none comes for a minute.
 cat >mnt/meet.sh <<SH
 #!/bin/sh
 cd "$T/now" || exit
 : >"\$1-\$\$"
-for i in \$(seq 1000); do
+for i in \$(seq 600); do
     [ "\$(ls | grep -c "^\$1-")" -lt 2 ] || { echo "\$1 met"; break; }
-    [ \$i = 1000 ] && echo "\$1 alone"
-    read -r _ </dev/null
+    [ \$i = 600 ] && echo "\$1 alone"
+    timeout 0.1 tail -f /dev/null
 done
 SH
 chmod 755 mnt/meet.sh

@@ -57,13 +57,10 @@ say "lsof and the like do not block on it, and a reader can be ended"
 for pid in $readers; do stat -L "/proc/$pid/fd/3" >/dev/null || fail "stat"; done
 python3 -c '
 import os, signal
-signal.signal(signal.SIGALRM, signal.default_int_handler)
+signal.signal(signal.SIGALRM, lambda *_: os._exit(0))  # Python calls it only when the system call has returned
 with open("mnt/jobs/j/wait") as f:
-    signal.setitimer(signal.ITIMER_REAL, 0.1)
-    try:
-        os.sendfile(1, f.fileno(), 0, 100)
-    except KeyboardInterrupt:
-        os._exit(0)
+    signal.setitimer(signal.ITIMER_REAL, 0.1, 0.1)  # the first may come just before the call
+    os.sendfile(1, f.fileno(), 0, 100)
 os._exit(1)' >got || fail "a signal does not end sendfile"
 
 say "each open file keeps its own contents"
@@ -87,7 +84,7 @@ for way in $ways; do cmp "wait.$way" want || fail "wait by $way"; done
 say "other files are copied whole"
 echo 'no spec' >bad.job
 cp bad.job mnt/jobs 2>/dev/null && fail "a bad spec"
-for file in jobs/j/wait jobs/j/plan jobs/last-error .raftfs/health; do is_copied "mnt/$file"; done
+for file in jobs/j/wait jobs/j/plan jobs/last-error .raftfs/restarts; do is_copied "mnt/$file"; done
 python3 copy.py shutil mnt/.raftfs/status | grep -q leader || fail ".raftfs/status"
 tar -cf about.tar -C mnt .raftfs/version jobs/j/status || fail "tar"
 same "$(tar -xOf about.tar)" "$(cat mnt/.raftfs/version mnt/jobs/j/status)" "what tar has stored"

@@ -46,7 +46,7 @@ echo kill >mnt/jobs/stays/ctl
 
 say "a mount that does not answer is not taken for an earlier one with its device number"
 unmount "$T/other" && cluster_mount "$T/earlier" || fail "mount again"
-job_prints r earlier "$(rights_at "$T/earlier/in")"
+job_prints text earlier "cat $T/earlier/in" # a task waits for a slow mount only if it names it
 second=$(mount_pid "$T/earlier") && unmount "$T/earlier" && wait_for 10 has_ended || fail "unmount"
 embedded_mount "$T/other" || fail "mount the other store again"
 stopped=$(server_pid "$T/other") && kill_at_end "$stopped" && kill -STOP "$stopped" || fail "no raftfs"

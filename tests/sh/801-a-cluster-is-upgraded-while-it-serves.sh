@@ -143,7 +143,7 @@ restart_node 3 "$present"
 transfer_and_move "$present" 20 # from a node of the release
 restart_node 2 "$present"
 all_works older newer
-status_says "an older raftfsd runs on n1" || fail "status does not name n1: $(ctl status)"
+wait_for 20 status_says "an older raftfsd runs on n1" || fail "status does not name n1: $(ctl status)"
 jobs_beside_older_node
 restart_node 1 "$present"
 all_works older-eager older-guest
