@@ -43,8 +43,11 @@ transfer() {
 }
 
 # Each has its own directory, and they are visited at random, so that no system can fetch one ahead.
+# The directories are made first, which spreads them over the groups. A save waits only for bulk writes in its own
+# group, so with all in one the result would depend on whether the large file happens to be there too.
 make_small_files() {
-    for i in $(seq $small_files); do mkdir -p "$at/small/$i" && printf %4000s '' >"$at/small/$i/old" || return; done
+    seq -f "$at/small/%g" $small_files | xargs -d '\n' mkdir -p || return
+    for i in $(seq $small_files); do printf %4000s '' >"$at/small/$i/old" || return; done
 }
 time_small_files() { # save|load; prints the mean and the longest time once there is a file `stop`
     perl -MIO::Handle -MList::Util=max,shuffle,sum -MTime::HiRes=sleep,time -e '
