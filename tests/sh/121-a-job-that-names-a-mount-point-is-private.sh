@@ -9,8 +9,8 @@ embedded_mount "$T/mnt" || fail "mount"
 await_level store
 owner() { setpriv --reuid 4001 --regid 4001 --clear-groups "$@"; }
 stranger() { setpriv --reuid 4003 --regid 4003 --clear-groups "$@"; }
-stranger_reads() { # NAME COMMAND [LINE]: prints what another user reads of the result
-    printf '%s\n' 'input: /in' "map: $2" "${3:-}" >spec && owner cp spec "mnt/jobs/$1.job" || fail "$(owner cat mnt/jobs/last-error)"
+stranger_reads() { # NAME COMMAND: prints what another user reads of the result
+    printf '%s\n' 'input: /in' "map: $2" >spec && owner cp spec "mnt/jobs/$1.job" || fail "$(owner cat mnt/jobs/last-error)"
     timeout 60 cat "mnt/jobs/$1/wait" >/dev/null
     same "$(owner cat "mnt/jobs/$1/out/part-00000" "mnt/jobs/$1/error" 2>/dev/null | wc -l)" 1 "the lines of $1" >&2
     stranger cat "mnt/jobs/$1/out/part-00000" 2>&1 | sed 's/.*Permission denied/nothing/'
@@ -22,6 +22,16 @@ same "$(stranger_reads file "cat $T/mnt/in")" open "with an open file"
 same "$(stranger_reads pattern "cat $T/mnt/h*/notes")" nothing "with a pattern at the mount point"
 same "$(stranger_reads top "cd $T/mnt/ && cat home/notes")" nothing "with the mount point"
 same "$(stranger_reads bound "cat $T/part/notes")" nothing "with a bind mount"
+same "$(stranger_reads future "echo $T/part/future")" nothing "with a file that a bind mount may get"
+same "$(stranger_reads above "cd $T && cat part/notes")" nothing "with a directory above a mount point"
+same "$(stranger_reads matched "cat $T/p*/notes")" nothing "with a pattern that matches a mount point"
+
+say "a symbolic link counts as its target on the machine"
+ln -s "$T/mnt/home" mnt/absolute && ln -s absolute mnt/relative && ln -s /bin/cat mnt/cat &&
+    ln -s "$T/mnt/loop" mnt/loop || fail "ln"
+same "$(stranger_reads link "cat $T/mnt/relative/notes")" nothing "with links to a closed file"
+same "$(stranger_reads program "env $T/mnt/cat")" open "with a link to a program"
+same "$(stranger_reads loop "echo $T/mnt/loop")" nothing "with a link that never ends"
 
 say "a job that waits for another is private from the start"
 printf '%s\n' 'input: /in' 'map: tail -f /dev/null' >spec && owner cp spec mnt/jobs/endless.job || fail "submit"
