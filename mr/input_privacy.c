@@ -2,10 +2,8 @@
 #include "mr/input_privacy.h"
 
 #include <errno.h>
-#include <libmount.h>
 #include <string.h>
 #include <unistd.h>
-#include "mr/base/path_within.h"
 #include "mr/job_acl.h"
 #include "mr/location.h"
 
@@ -172,40 +170,11 @@ void input_privacy_add_paths(struct input_privacy *p, const struct volume_caller
     }
 }
 
-static bool add_if_within(struct input_privacy *p, const struct volume_caller *who,
-                          const char *path, struct libmnt_fs *mount)
+bool input_privacy_add_exact(struct input_privacy *p, const struct volume_caller *who,
+                             const char *path)
 {
-    const char *point = mnt_fs_get_target(mount);
-    g_autofree char *plain = g_canonicalize_filename(path, "/");
-    if (!path_is_within(plain, point))
-        return false;
-    g_autofree char *inside = g_build_filename(mnt_fs_get_root(mount), plain + strlen(point), NULL);
-    return add_path(p, who, inside, IN_MOUNT);
-}
-
-static void add_mount(struct input_privacy *p, const struct volume_caller *who,
-                      const GPtrArray *paths, struct libmnt_fs *mount)
-{
-    for (guint i = 0; i < paths->len && !p->closed && !p->error; i++) {
-        g_autofree char *fixed = fixed_part(paths->pdata[i]);
-        if (!add_if_within(p, who, paths->pdata[i], mount) && strcmp(fixed, paths->pdata[i]) != 0)
-            (void)add_if_within(p, who, fixed, mount);
-    }
-}
-
-/* The table does not name a mount's cluster, so the mounts of another one count, too. */
-void input_privacy_add_mounted(struct input_privacy *p, const struct volume_caller *who,
-                               const GPtrArray *paths)
-{
-    if (!paths->len || p->closed)
-        return;
-    struct libmnt_table *table = mnt_new_table_from_file("/proc/self/mountinfo");
-    struct libmnt_iter *iter = mnt_new_iter(MNT_ITER_FORWARD);
-    if (!table || !iter)
-        p->error = -EIO;
-    for (struct libmnt_fs *mount; !p->error && mnt_table_next_fs(table, iter, &mount) == 0;)
-        if (mnt_fs_match_fstype(mount, "fuse.raftfs"))
-            add_mount(p, who, paths, mount);
-    mnt_free_iter(iter);
-    mnt_unref_table(table);
+    g_autofree char *fixed = fixed_part(path);
+    if (p->closed || p->error || add_path(p, who, path, IN_MOUNT))
+        return true;
+    return strcmp(fixed, path) != 0 && add_path(p, who, fixed, IN_MOUNT);
 }

@@ -34,7 +34,7 @@ GPtrArray *input_privacy_paths(const struct spec *s);
  * A directory that is named so counts as closed, unless the mount point would be a directory of the system. */
 void input_privacy_add_paths(struct input_privacy *p, const struct volume_caller *who,
                              const GPtrArray *paths);
-/* Judges those that lie in a raftfs mount of this machine, by the place that they have in it. This also finds what no
- * ending shows: a mount point itself, and the files in a bind mount of a directory. */
-void input_privacy_add_mounted(struct input_privacy *p, const struct volume_caller *who,
-                               const GPtrArray *paths);
+/* Judges a path of the cluster that a command reaches through a mount. Any directory counts as closed, also the root.
+ * False: `who` can read nothing there, and the job is still open. */
+bool input_privacy_add_exact(struct input_privacy *p, const struct volume_caller *who,
+                             const char *path);

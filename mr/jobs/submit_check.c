@@ -2,6 +2,7 @@
 /* What is wrong with a spec comes out when its file is closed, as far as that can be seen then. */
 #include "mr/after.h"
 #include "mr/input_privacy.h"
+#include "mr/jobs/mounted_paths.h"
 #include "mr/jobs/submit_impl.h"
 #include "mr/destination.h"
 #include "mr/preview.h"
@@ -117,7 +118,7 @@ static int check_side(struct submit *s, const struct spec *spec, bool waits,
 {
     g_autoptr(GPtrArray) paths = input_privacy_paths(spec);
     /* The coordinator does not know this machine's mounts. */
-    input_privacy_add_mounted(privacy, s->who, paths);
+    mounted_paths_judge(privacy, s->who, paths);
     if (waits)
         return 0;
     input_privacy_add_paths(privacy, s->who, paths);
