@@ -26,8 +26,6 @@ note() { ctl status --json | jq -r ".nodes[] | select(.node == $1) | .note"; }
 says() { grep -q -- "$2" "n$1.log"; }
 expect_says() { says "$1" "$2" || fail "n$1 does not say: $2"; }
 has_note() { note "$1" | grep -q "$2"; }
-agree() { ctl check >check; }
-expect_agreement() { wait_for 20 agree || { cat check; fail "the replicas differ"; }; }
 
 # A byte in the middle of the log in directory $1, in the data of a record.
 spoil_log() {

@@ -21,12 +21,11 @@ all_there() { for i in $(seq 18); do wait_for 60 readable "$i" || fail "k$i"; do
 all_run() { for i; do kill -0 "$(node_pid "$i")" || fail "n$i has ended"; done; }
 restart() { for i; do : >"n$i.log" && node_start "$i"; done; }
 repaired() { grep -q 'repaired gid=0' n1.log && grep -q 'repaired gid=0' n2.log; }
-agree() { ctl check >check; }
 expect_repaired() {
     wait_for 90 repaired && wait_for 60 health || { ctl health; fail "they are not repaired"; }
     all_there
     all_run 1 2 3
-    wait_for 20 agree || { cat check; fail "the replicas differ"; }
+    expect_agreement
 }
 fill 1 2 3
 
