@@ -130,7 +130,7 @@ static int read_identity_file(const char *dir, struct identity *ret, struct errm
         return errmsg_set(
             msg, -ERR_NOT_FOUND,
             "data directory %s does not exist: is its disk mounted? A new one is made "
-            "by \"raftfsctl init\"",
+            "by \"raftfsctl init\", or for a lost disk by \"raftfsctl node replace\"",
             dir);
     if (fd < 0 && errno == ENOENT)
         return errmsg_set(msg, -ERR_NOT_FOUND,

@@ -667,7 +667,7 @@ const struct ctl_command cmd_node = {
         CTL_TEXT("zone", 0, &given.zone, "NAME", "The new node's zone"),
         DEPLOY_OPTION_ENTRIES(&given.ssh, "Set up and start the node by ssh; the value is optional",
                               "[USER@][HOST]"),
-        CTL_FLAG("force", 0, &given.force, "Skip the check that the verb names")),
+        CTL_FLAG("force", 0, &given.force, "Skip a safety check, as described above")),
     CTL_VERBS(
         {"list", NULL, 0, 0, run_list, CTL_LEADER, .help = "show each node's address, role and zone"},
         {"add", "nID=HOST:PORT[,DIR...]", 1, 1, run_add,

@@ -292,6 +292,8 @@ static int refuse_verb(const struct ctl_command *c, const char *word)
         if (v->name)
             g_ptr_array_add(names, (char *)v->name);
     const char *near = nearest_name(word, (const char *const *)names->pdata);
+    if (near && g_str_has_prefix(word, "un") && strcmp(word + 2, near) == 0)
+        near = NULL; /* The user wants its opposite. */
     return near ? ctl_usage("%s: unknown verb \"%s\": did you mean %s?", c->name, word, near)
                 : ctl_usage("%s: unknown verb \"%s\": expected %s", c->name, word, all);
 }

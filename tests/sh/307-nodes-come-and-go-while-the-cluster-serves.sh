@@ -20,6 +20,7 @@ status_says() { ctl status | grep -q "$1"; }
 
 say "wrong words change nothing"
 expect_fail ctl node ad n4=127.0.0.1:1 -- "did you mean add"
+expect_fail ctl node undrain n1 -- "expected list"
 expect_fail ctl node add n4 -- "expected nID=HOST:PORT"
 expect_fail ctl node remove n4=127.0.0.1:1 -- "the id of a node"
 expect_fail ctl node replace n9 n4=127.0.0.1:1 -- "n9 is not a member"
