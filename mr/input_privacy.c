@@ -89,12 +89,10 @@ static void add_members(GPtrArray *paths)
     }
 }
 
-GPtrArray *input_privacy_paths(const struct spec *s)
+GPtrArray *input_privacy_command_paths(const struct spec *s)
 {
     const char *const commands[] = {s->map.text, s->reduce.text, s->combiner};
     GPtrArray *paths = g_ptr_array_new_with_free_func(g_free);
-    for (guint i = 0; i < s->files->len; i++)
-        g_ptr_array_add(paths, g_strdup(((const struct spec_file *)s->files->pdata[i])->path));
     for (size_t i = 0; i < ARRAY_LEN(commands); i++)
         if (commands[i] && *commands[i] != '@')
             add_named(paths, commands[i]);
@@ -105,6 +103,19 @@ GPtrArray *input_privacy_paths(const struct spec *s)
     }
     add_members(paths);
     return paths;
+}
+
+GPtrArray *input_privacy_paths(const struct spec *s)
+{
+    GPtrArray *paths = input_privacy_command_paths(s);
+    for (guint i = 0; i < s->files->len; i++)
+        g_ptr_array_add(paths, g_strdup(((const struct spec_file *)s->files->pdata[i])->path));
+    return paths;
+}
+
+bool input_privacy_finds_nothing(int no)
+{
+    return no == -ENOENT || no == -ENOTDIR || no == -EACCES || no == -ELOOP || no == -ENAMETOOLONG;
 }
 
 static void passes(void *privacy, const struct volume_location *dir)
@@ -126,8 +137,7 @@ static bool add_path(struct input_privacy *p, const struct volume_caller *who, c
         no = location_access(p->volume, &at, bytes_str(path), who, mask);
     if (no == 0)
         needs(p, &at, mask | R_OK);
-    else if (no == -ENOENT || no == -ENOTDIR || no == -EACCES || no == -ELOOP ||
-             no == -ENAMETOOLONG)
+    else if (input_privacy_finds_nothing(no))
         p->closed = false;
     else
         p->error = no;

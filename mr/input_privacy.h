@@ -28,7 +28,11 @@ static inline UNUSED void input_privacy_finish_p(struct input_privacy *p)
 }
 struct glob_observer input_privacy_observer(struct input_privacy *p);
 
-/* What a stage reads besides its input: side inputs, and what its commands and `env` name. Of char *; g_ptr_array_unref. */
+/* Does this error of a lookup mean that a command could read nothing there either? */
+bool input_privacy_finds_nothing(int no);
+/* What the commands and `env` of a stage name. Of char *; g_ptr_array_unref. */
+GPtrArray *input_privacy_command_paths(const struct spec *s);
+/* Those and its side inputs: all that it reads besides its input. */
 GPtrArray *input_privacy_paths(const struct spec *s);
 /* Judges those. A command may name a file through a mount, so a path means its longest ending that `who` can read.
  * A directory that is named so counts as closed, unless the mount point would be a directory of the system. */

@@ -9,6 +9,6 @@
 
 #include "mr/input_privacy.h"
 
-/* paths: as of input_privacy_paths. */
+/* For one stage. */
 void mounted_paths_judge(struct input_privacy *p, const struct volume_caller *who,
-                         const GPtrArray *paths);
+                         const struct spec *s);

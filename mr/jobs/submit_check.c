@@ -116,11 +116,11 @@ static int check_inputs(struct submit *s, const struct spec *spec, struct glob_o
 static int check_side(struct submit *s, const struct spec *spec, bool waits,
                       struct input_privacy *privacy)
 {
-    g_autoptr(GPtrArray) paths = input_privacy_paths(spec);
     /* The coordinator does not know this machine's mounts. */
-    mounted_paths_judge(privacy, s->who, paths);
+    mounted_paths_judge(privacy, s->who, spec);
     if (waits)
         return 0;
+    g_autoptr(GPtrArray) paths = input_privacy_paths(spec);
     input_privacy_add_paths(privacy, s->who, paths);
     struct errmsg why = {0};
     struct split_record *found;

@@ -26,12 +26,18 @@ same "$(stranger_reads future "echo $T/part/future")" nothing "with a file that 
 same "$(stranger_reads above "cd $T && cat part/notes")" nothing "with a directory above a mount point"
 same "$(stranger_reads matched "cat $T/p*/notes")" nothing "with a pattern that matches a mount point"
 
+say "a side input is a path of the cluster, whatever the machine has there"
+mkdir -p "mnt$T/part" && echo open >"mnt$T/part/words" || fail "set-up"
+same "$(stranger_reads side "cat words$(printf '\nfiles: %s' "$T/part/words")")" open "with a side input"
+
 say "a symbolic link counts as its target on the machine"
-ln -s "$T/mnt/home" mnt/absolute && ln -s absolute mnt/relative && ln -s /bin/cat mnt/cat &&
-    ln -s "$T/mnt/loop" mnt/loop || fail "ln"
+ln -s "$T/mnt/home" mnt/absolute && ln -s absolute mnt/relative && ln -s /bin/cat mnt/cat-2 && ln -s cat-2 mnt/cat &&
+    ln -s loop mnt/loop && ln -s ../mnt/home mnt/up && ln -s "$T/mnt/future" mnt/later || fail "ln"
 same "$(stranger_reads link "cat $T/mnt/relative/notes")" nothing "with links to a closed file"
+same "$(stranger_reads climbs "cat $T/mnt/up/notes")" nothing "with a link through the parent of the mount point"
+same "$(stranger_reads dangles "echo $T/mnt/later")" nothing "with a link to a file that may come"
 same "$(stranger_reads program "env $T/mnt/cat")" open "with a link to a program"
-same "$(stranger_reads loop "echo $T/mnt/loop")" nothing "with a link that never ends"
+same "$(stranger_reads loop "cat; : $T/mnt/loop")" open "with a link that never ends"
 
 say "a job that waits for another is private from the start"
 printf '%s\n' 'input: /in' 'map: tail -f /dev/null' >spec && owner cp spec mnt/jobs/endless.job || fail "submit"
