@@ -85,9 +85,10 @@ static void wake(uv_timer_t *t)
 static bool turn(void)
 {
     static uv_timer_t timer;
-    uv_update_time(&loop); /* or it fires before the poll, which then waits for ever */
+    uv_update_time(&loop);
     uv_timer_init(&loop, &timer);
-    uv_timer_start(&timer, wake, 2, 0);
+    /* It repeats, because after a delay it fires before the poll, which would then wait for ever. */
+    uv_timer_start(&timer, wake, 2, 2);
     uv_run(&loop, UV_RUN_ONCE);
     uv_close((uv_handle_t *)&timer, NULL);
     uv_run(&loop, UV_RUN_NOWAIT);
