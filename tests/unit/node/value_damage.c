@@ -566,12 +566,14 @@ static struct scene with_damaged_table(void)
     return s;
 }
 
+/* The compaction runs in real time, so a session could expire meanwhile. */
 static void write_until_a_compaction_fails(struct scene *s)
 {
     for (unsigned i = 0; !cluster_logged(s->c, 1, "halted gid=1"); i++) {
         assert_true(i < 1000);
         put(s, SHARD, "other", bytes_str("before"));
         flush(s);
+        s->client = multi_session(s->c);
     }
 }
 
