@@ -128,6 +128,7 @@ TEST(no_mount_is_asked_about_an_unnamed_file_that_got_a_name)
 {
     struct pair w = pair_begin();
     struct volume_attr a;
+    reclaim(&w, &w.a, 0); /* or the mount's first scan for orphans could find the file */
     T_OK(volume_tmpfile(w.a.v, FS_ROOT, &root, 0600, O_RDWR, &w.f, &a));
     T_OK(volume_link(w.a.v, a.ino, FS_ROOT, "f", &root, &a));
     pthread_mutex_lock(&w.a.v->lock);

@@ -233,7 +233,8 @@ static void *open_gate(void *gate)
     return NULL;
 }
 
-TEST(a_drain_waits_for_the_job_under_way_and_gives_up_the_others)
+/* False if this thread was so late that the gate opened before the drain. */
+static bool drains_in_time(void)
 {
     GString *order = g_string_new(NULL);
     gint gate = 0;
@@ -245,11 +246,15 @@ TEST(a_drain_waits_for_the_job_under_way_and_gives_up_the_others)
     m->drain(m);
     g_thread_join(later);
     /* The first may not have begun either. */
-    assert_true(strcmp(order->str, "a(a)(b)") == 0 || strcmp(order->str, "(a)(b)") == 0);
-    assert_true(b.given_up);
-    assert_int_equal(a.given_up, order->str[0] == '(');
+    assert_string_equal(order->str, !b.given_up ? "ab(a)(b)" : a.given_up ? "(a)(b)" : "a(a)(b)");
     store_maker_destroy(m);
     g_string_free(order, TRUE);
+    return b.given_up;
+}
+
+TEST(a_drain_waits_for_the_job_under_way_and_gives_up_the_others)
+{
+    T_EVENTUALLY(drains_in_time());
 }
 
 struct cp_job {
