@@ -21,6 +21,7 @@ mkdir part && mount --bind mnt/home part && mounts="$mounts $T/part" || fail "bi
 same "$(stranger_reads file "cat $T/mnt/in")" open "with an open file"
 same "$(stranger_reads pattern "cat $T/mnt/h*/notes")" nothing "with a pattern at the mount point"
 same "$(stranger_reads top "cd $T/mnt/ && cat home/notes")" nothing "with the mount point"
+same "$(stranger_reads slashes "cd /$T/mnt && cat home/notes")" nothing "with two slashes before the mount point"
 same "$(stranger_reads bound "cat $T/part/notes")" nothing "with a bind mount"
 same "$(stranger_reads future "echo $T/part/future")" nothing "with a file that a bind mount may get"
 same "$(stranger_reads above "cd $T && cat part/notes")" nothing "with a directory above a mount point"

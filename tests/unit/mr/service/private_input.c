@@ -207,7 +207,32 @@ TEST(each_path_of_a_list_counts)
     assert_true(runs_in_private(&g, "input: /in\nmap: F=\"$F:/mnt/kv/in\" cat\n"));
     rig_mkdir(&g, "/my docs");
     assert_true(runs_in_private(&g, "input: /in\nenv: F=/mnt/kv/my docs:/none\nmap: cat\n"));
+    assert_true(runs_in_private(&g, "input: /in\nmap: echo --in=a,/mnt/kv/home/notes,b\n"));
     assert_false(runs_in_private(&g, "input: /in\nmap: echo http://host/in\n"));
+    rig_end(&g);
+}
+
+TEST(a_path_counts_although_it_is_only_a_part_of_a_word)
+{
+    static const char *const forms[] = {
+        "'open(\"%s\", \"r\")'",
+        "\"load([r'%s'])\"",
+        "'{ getline <\"%s\"}'",
+        "`echo %s`",
+        "-f%s",
+        "@%s",
+        "file://%s",
+    };
+    struct rig g;
+    begin(&g);
+    for (size_t i = 0; i < 2 * ARRAY_LEN(forms); i++) {
+        const bool closed = i % 2;
+        g_autoptr(GString) spec = g_string_new("input: /in\nmap: echo ");
+        g_string_append_printf(spec, "%s\n", forms[i / 2]);
+        g_string_replace(spec, "%s", closed ? "/mnt/kv/home/notes" : "/mnt/kv/in/a", 1);
+        if (runs_in_private(&g, spec->str) != closed)
+            fail_msg("%s", spec->str);
+    }
     rig_end(&g);
 }
 
@@ -307,7 +332,7 @@ T_MAIN(T(a_job_is_private_if_some_user_cannot_read_an_input_or_reach_it),
        T(a_path_in_env_counts),
        T(a_command_may_read_anything_in_a_directory_that_it_names_through_a_mount),
        T(a_directory_of_the_system_is_not_taken_for_one_of_the_cluster),
-       T(each_path_of_a_list_counts),
+       T(each_path_of_a_list_counts), T(a_path_counts_although_it_is_only_a_part_of_a_word),
        T(a_job_that_reads_a_private_result_is_private_before_it_starts),
        T(the_error_of_a_later_listing_is_private_if_it_names_a_private_file),
        T(an_update_closes_the_job_but_not_its_output_or_for_those_whom_its_acl_names),
