@@ -66,16 +66,26 @@ struct glob_observer input_privacy_observer(struct input_privacy *p)
     return (struct glob_observer){needs, p};
 }
 
-/* A word with a colon may be one path, or a list such as PATH, whose first member need not be a path. */
+/* Ends a word at each of the separators, unless the host of a URL follows; g_free. */
+static char *cut_at(const char *command, const char *separators)
+{
+    char *apart = g_strdup(command);
+    for (char *at = apart; (at = strpbrk(at, separators)); at++)
+        if (!g_str_has_prefix(at, "://") || at[3] == '/')
+            *at = ';';
+    return apart;
+}
+
+/* A word with a colon or comma may be one path, or a list such as PATH, whose first member need not be a path. */
 static void add_named(GPtrArray *paths, const char *command)
 {
-    g_autofree char *apart = g_strdup(command);
-    for (char *colon = apart; (colon = strchr(colon, ':')); colon++)
-        if (!g_str_has_prefix(colon, "://"))
-            *colon = ';';
+    g_autofree char *by_colons = cut_at(command, ":");
+    g_autofree char *by_all = cut_at(by_colons, ",`");
     g_ptr_array_extend_and_steal(paths, spec_command_paths(command));
-    if (strcmp(apart, command) != 0)
-        g_ptr_array_extend_and_steal(paths, spec_command_paths(apart));
+    if (strcmp(by_colons, command) != 0)
+        g_ptr_array_extend_and_steal(paths, spec_command_paths(by_colons));
+    if (strcmp(by_all, by_colons) != 0)
+        g_ptr_array_extend_and_steal(paths, spec_command_paths(by_all));
 }
 
 /* The members of a quoted list may have blanks, at which add_named has cut them. */

@@ -14,7 +14,8 @@
 /* What `path` may name in the mount, as a path from its top; g_free. NULL: nothing. */
 static char *place_in(struct libmnt_fs *mount, const char *path)
 {
-    g_autofree char *plain = g_canonicalize_filename(path, "/");
+    g_autofree char *plain =
+        g_canonicalize_filename(path + strspn(path, "/"), "/"); /* or it keeps "//" */
     g_auto(GStrv) point = g_strsplit(mnt_fs_get_target(mount) + 1, "/", 0);
     g_auto(GStrv) names = g_strsplit(plain + 1, "/", 0);
     size_t i = 0;

@@ -141,6 +141,31 @@ void spec_add_command_files(GPtrArray *files, const char *command)
     }
 }
 
+/* Unquoting joins a string of another language to its neighbours, as in open("/a", "r"). */
+static void add_strings(GPtrArray *paths, const char *quoted)
+{
+    for (const char *open = quoted, *close; (open = strpbrk(open, "'\"")); open = close + 1) {
+        if (!(close = strchr(open + 1, *open)))
+            return;
+        if (open[1] == '/' && close > open + 2 && (open > quoted || close[1]))
+            g_ptr_array_add(paths, g_strndup(open + 1, (gsize)(close - open - 1)));
+    }
+}
+
+/* As in /a, --in=/a, -f/a and @/a; or NULL. A slash alone after an option is a separator, as in `cut -d/`. */
+static const char *path_in_word(const char *word)
+{
+    const char *value = strstr(word, "=/");
+    if (*word == '/')
+        return word;
+    if (value)
+        return value + 1;
+    if (*word != '-' && *word != '@')
+        return NULL;
+    value = word + 1 + strspn(word + 1, G_CSET_a_2_z G_CSET_A_2_Z);
+    return value[0] == '/' && value[1] ? value : NULL;
+}
+
 /* A quoted word may itself be a command, as after `sh -c`; those are followed `levels` deep. */
 static void add_paths(GPtrArray *paths, const char *s, unsigned levels)
 {
@@ -160,9 +185,10 @@ static void add_paths(GPtrArray *paths, const char *s, unsigned levels)
         is_output = false;
         if (!word)
             continue;
-        const char *value = strstr(word, "=/");
-        if (*word == '/' || value)
-            g_ptr_array_add(paths, g_strdup(*word == '/' ? word : value + 1));
+        const char *path = path_in_word(word);
+        if (path)
+            g_ptr_array_add(paths, g_strdup(path));
+        add_strings(paths, quoted);
         if (levels && word[word_length(word)])
             add_paths(paths, word, levels - 1);
     }
