@@ -5,6 +5,7 @@
 
 #include <glib.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #define LINE   "/c.conf /no/kv fuse.raftfs _netdev,x-systemd.automount 0 0\n"
 #define ROOT   "1 0 8:1 / / rw - ext4 /dev/sda1 rw\n"
@@ -56,6 +57,16 @@ TEST(only_a_mount_of_a_cluster_that_can_come_is_waited_for)
     assert_false(waits("none /no/kv fuse.raftfs data=/store\n", AUTOFS, NAMES));
 }
 
+TEST(a_mount_point_behind_a_symbolic_link_is_not_missed)
+{
+    g_autofree char *link = g_build_filename(t_tmpdir(), "link", NULL);
+    g_autofree char *line = g_strdup_printf("/c.conf %s/kv fuse.raftfs _netdev 0 0\n", link);
+    g_autofree char *commands = g_strdup_printf("sh %s/kv/s.sh", link);
+    assert_true(waits(line, RAFTFS, commands));
+    T_OK(symlink("/no", link));
+    assert_false(waits(line, RAFTFS, commands));
+}
+
 TEST(all_attempts_share_one_wait_which_is_longer_if_they_name_the_automount)
 {
     struct late_mounts *l = create(LINE, AUTOFS);
@@ -88,6 +99,7 @@ TEST(the_wait_begins_anew_if_the_mount_has_answered_or_may_have_been_there)
 
 T_MAIN(T(without_autofs_only_commands_that_name_the_mount_point_wait),
        T(only_a_mount_of_a_cluster_that_can_come_is_waited_for),
+       T(a_mount_point_behind_a_symbolic_link_is_not_missed),
        T(all_attempts_share_one_wait_which_is_longer_if_they_name_the_automount),
        T(long_tasks_do_not_wait_again_for_a_mount_that_stays_away),
        T(the_wait_begins_anew_if_the_mount_has_answered_or_may_have_been_there))
