@@ -57,13 +57,34 @@ static bool is_of_a_cluster(struct libmnt_fs *line)
            !has_option(line, "backup");
 }
 
+static bool may_hang(struct libmnt_fs *mount)
+{
+    return mnt_fs_is_netfs(mount) || mnt_fs_match_fstype(mount, "autofs") ||
+           g_str_has_prefix(mnt_fs_get_fstype(mount), "fuse");
+}
+
+/* If so, the table would have the mount under another path. */
+static bool leads_through_link(const char *path, struct libmnt_table *mounts)
+{
+    for (size_t end = 0; path[end];) {
+        end += 1 + strcspn(path + end + 1, "/");
+        g_autofree char *head = g_strndup(path, end);
+        struct libmnt_fs *mount = mnt_table_find_target(mounts, head, MNT_ITER_BACKWARD);
+        if (mount && may_hang(mount))
+            break;
+        if (g_file_test(head, G_FILE_TEST_IS_SYMLINK))
+            return true;
+    }
+    return false;
+}
+
 static void take_line(struct late_mounts *l, struct libmnt_fs *line, struct libmnt_table *mounts)
 {
     g_autofree char *path = g_canonicalize_filename(mnt_fs_get_target(line), "/");
     struct libmnt_fs *top = mnt_table_find_target(mounts, path, MNT_ITER_BACKWARD);
     if (top && mnt_fs_match_fstype(top, "autofs"))
         g_ptr_array_add(l->idle, TAKE(path));
-    else if (!top && !has_option(line, "noauto"))
+    else if (!top && !has_option(line, "noauto") && !leads_through_link(path, mounts))
         g_ptr_array_add(l->missing, TAKE(path));
 }
 
