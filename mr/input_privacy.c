@@ -81,11 +81,11 @@ static void add_named(GPtrArray *paths, const char *command)
 {
     g_autofree char *by_colons = cut_at(command, ":");
     g_autofree char *by_all = cut_at(by_colons, ",`");
-    g_ptr_array_extend_and_steal(paths, spec_command_paths(command));
+    spec_add_possible_paths(paths, command);
     if (strcmp(by_colons, command) != 0)
-        g_ptr_array_extend_and_steal(paths, spec_command_paths(by_colons));
+        spec_add_possible_paths(paths, by_colons);
     if (strcmp(by_all, by_colons) != 0)
-        g_ptr_array_extend_and_steal(paths, spec_command_paths(by_all));
+        spec_add_possible_paths(paths, by_all);
 }
 
 /* The members of a quoted list may have blanks, at which add_named has cut them. */

@@ -240,6 +240,8 @@ void spec_add_command_files(GPtrArray *files, const char *command);
 /* The absolute paths that any command spells out, as in `sh /a/m.sh --table=/b/t`, except where it redirects its
  * output. Of char *; g_ptr_array_unref. */
 GPtrArray *spec_command_paths(const char *command);
+/* Adds those, and the quoted strings within a word that begin with a slash, which may be only the end of a path. */
+void spec_add_possible_paths(GPtrArray *paths, const char *command);
 /* Adds the library of a command, if it has one. NULL, or what is wrong; g_free. */
 char *spec_add_library(GPtrArray *files, const struct spec_command *c);
 /* The same command with a dot before those of its words that are in `paths` (of char *). NULL: the

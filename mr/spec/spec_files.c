@@ -147,7 +147,8 @@ static void add_strings(GPtrArray *paths, const char *quoted)
     for (const char *open = quoted, *close; (open = strpbrk(open, "'\"")); open = close + 1) {
         if (!(close = strchr(open + 1, *open)))
             return;
-        if (open[1] == '/' && close > open + 2 && (open > quoted || close[1]))
+        const bool is_word = open == quoted && !close[1], goes_on = close[1] == '/';
+        if (open[1] == '/' && close > open + 2 && !is_word && !goes_on)
             g_ptr_array_add(paths, g_strndup(open + 1, (gsize)(close - open - 1)));
     }
 }
@@ -167,7 +168,7 @@ static const char *path_in_word(const char *word)
 }
 
 /* A quoted word may itself be a command, as after `sh -c`; those are followed `levels` deep. */
-static void add_paths(GPtrArray *paths, const char *s, unsigned levels)
+static void add_paths(GPtrArray *paths, const char *s, bool with_strings, unsigned levels)
 {
     bool is_output = false;
     while (*s) {
@@ -188,17 +189,23 @@ static void add_paths(GPtrArray *paths, const char *s, unsigned levels)
         const char *path = path_in_word(word);
         if (path)
             g_ptr_array_add(paths, g_strdup(path));
-        add_strings(paths, quoted);
+        if (with_strings)
+            add_strings(paths, quoted);
         if (levels && word[word_length(word)])
-            add_paths(paths, word, levels - 1);
+            add_paths(paths, word, with_strings, levels - 1);
     }
 }
 
 GPtrArray *spec_command_paths(const char *command)
 {
     GPtrArray *paths = g_ptr_array_new_with_free_func(g_free);
-    add_paths(paths, command, 2);
+    add_paths(paths, command, false, 2);
     return paths;
+}
+
+void spec_add_possible_paths(GPtrArray *paths, const char *command)
+{
+    add_paths(paths, command, true, 2);
 }
 
 static bool is_in(const GPtrArray *paths, const char *s, size_t n)

@@ -57,22 +57,24 @@ static bool is_of_a_cluster(struct libmnt_fs *line)
            !has_option(line, "backup");
 }
 
-static bool may_hang(struct libmnt_fs *mount)
+static bool is_of_a_disk(struct libmnt_fs *mount)
 {
-    return mnt_fs_is_netfs(mount) || mnt_fs_match_fstype(mount, "autofs") ||
-           g_str_has_prefix(mnt_fs_get_fstype(mount), "fuse");
+    const char *source = mnt_fs_get_source(mount);
+    return source && g_str_has_prefix(source, "/dev/");
 }
 
-/* If so, the table would have the mount under another path. */
+/* If so, the table would have the mount under another path. Mounts other than disks are not entered, for they may hang. */
 static bool leads_through_link(const char *path, struct libmnt_table *mounts)
 {
     for (size_t end = 0; path[end];) {
         end += 1 + strcspn(path + end + 1, "/");
         g_autofree char *head = g_strndup(path, end);
         struct libmnt_fs *mount = mnt_table_find_target(mounts, head, MNT_ITER_BACKWARD);
-        if (mount && may_hang(mount))
+        if (mount && !is_of_a_disk(mount))
             break;
-        if (g_file_test(head, G_FILE_TEST_IS_SYMLINK))
+        g_autofree char *target =
+            g_file_read_link(head, NULL); /* lstat would ask a mount that has just come */
+        if (target)
             return true;
     }
     return false;

@@ -18,7 +18,7 @@ struct late_mounts;
 
 struct late_mounts *late_mounts_create(void);
 void late_mounts_destroy(struct late_mounts *l);
-/* Compares the machine's mounts with fstab. It looks into no mount of FUSE or of the network. */
+/* Compares the machine's mounts with fstab. It looks only into the root and other disks. */
 void late_mounts_take_table(struct late_mounts *l, struct libmnt_table *mounts);
 /* A mount point of fstab to wait for, until the next table; or NULL. Triggers the automounts in the background. */
 const char *late_mounts_find_missing(struct late_mounts *l, const char *commands, uint64_t now);

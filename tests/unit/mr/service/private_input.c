@@ -233,6 +233,7 @@ TEST(a_path_counts_although_it_is_only_a_part_of_a_word)
         if (runs_in_private(&g, spec->str) != closed)
             fail_msg("%s", spec->str);
     }
+    assert_false(runs_in_private(&g, "input: /in\nmap: echo \"/mnt/kv/in\"/a\n"));
     rig_end(&g);
 }
 
