@@ -2,9 +2,11 @@
 /* What `error` and `skipped` say when a confined command lacks a path of the node, or the network. */
 #include "tests/unit/mr/rig.h"
 
+#include <linux/magic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #define SET "raftfsctl set job-access "
@@ -27,7 +29,19 @@ static void begin(void)
     T_OK(chmod(dir, 0777));
 }
 
-/* Commands have a /tmp of their own, in which no hidden path is noticed. */
+/* On tmpfs, the kernel remembers no failed lookup. */
+static void begin_in_tmp(void)
+{
+    struct statfs fs;
+    begin();
+    T_OK(statfs(dir, &fs));
+    if (!g_regex_match_simple("^/(var/)?tmp/", dir, 0, 0) || fs.f_type == TMPFS_MAGIC) {
+        rig_end(&g);
+        skip();
+    }
+}
+
+/* Commands have a /tmp of their own, in which no link can stand for a hidden path. */
 static void begin_outside_tmp(void)
 {
     begin();
@@ -265,6 +279,33 @@ TEST(a_command_that_goes_on_without_a_hidden_path_fails)
     expect_cure("map: test -f $D/bots; cat\nenv: D=@D/data", "@D/data");
     expect_cure("each: line\nskip-bad: 5\nmap: test -f @D/data/bots; echo $1", "@D/data/bots");
     expect_cure("map: cat\ncombine: test -f @D/data/bots; cat\nreduce: cat", "@D/data/bots");
+    rig_end(&g);
+}
+
+TEST(a_command_that_goes_on_without_a_file_of_the_nodes_tmp_fails)
+{
+    begin_in_tmp();
+    put_program("@D/data/bots", "a\n");
+    expect_cure("map: grep -vxF \"$(cat @D/data/bots)\"", "@D/data/bots");
+    expect_cure("map: awk 'BEGIN { getline l < \"@D/data/bots\" } 1' >/tmp/a; cat /tmp/a",
+                "@D/data/bots");
+    expect_cure("map: echo @D/data/*", "@D/data");
+    rig_end(&g);
+}
+
+TEST(a_file_of_the_nodes_tmp_is_no_failure_if_it_is_only_text_or_the_command_makes_its_own)
+{
+    begin_in_tmp();
+    put_program("@D/bots", "a\n");
+    rig_put(&g, "/in", "make\nbad\ngood\n");
+    assert_string_equal(run("map: grep -v @D/bots"), "done");
+    assert_string_equal(run("map: mkdir -p @D; sort >@D/bots; cat @D/bots"), "done");
+    assert_string_equal(
+        run("each: line\nmap: [ $1 != make ] || { mkdir -p @D; : >@D/bots; }; echo $1"), "done");
+    assert_string_equal(run("each: line\nskip-bad: 1\nmap: [ $1 != bad ] && echo @D/bots"), "done");
+    rig_put(&g, "/in", "a,b\n1,2\n");
+    rig_put(&g, "/in-wider", "a,b,c\n3,4,5\n");
+    assert_string_equal(run(CSV "map: grep -v @D/bots"), "done");
     rig_end(&g);
 }
 
