@@ -22,10 +22,24 @@ struct wire {
 
 static GArray *wires;        /* of this process; NULL: none */
 static GPtrArray *unwatched; /* likewise */
+static GPtrArray *temporary; /* those of `unwatched` that lie in the task's /tmp; likewise */
 
 static struct wire *wire_at(guint i)
 {
     return &g_array_index(wires, struct wire, i);
+}
+
+/* Fails with EAGAIN unless the kernel remembers the answer. */
+static int open_cached(const char *path)
+{
+    const struct open_how how = {.flags = O_PATH | O_CLOEXEC, .resolve = RESOLVE_CACHED};
+    return (int)syscall(SYS_openat2, AT_FDCWD, path, &how, sizeof how);
+}
+
+static void add_to(GPtrArray **paths, char *path)
+{
+    *paths = *paths ? *paths : g_ptr_array_new();
+    g_ptr_array_add(*paths, path);
 }
 
 /* --- choosing --------------------------------------------------------------------------------- */
@@ -70,8 +84,7 @@ static char *pass_first_link(const char *path)
 /* True also if only a file system that may hang could tell. */
 static bool may_exist(const char *path, unsigned links)
 {
-    const struct open_how how = {.flags = O_PATH | O_CLOEXEC, .resolve = RESOLVE_CACHED};
-    int fd = (int)syscall(SYS_openat2, AT_FDCWD, path, &how, sizeof how);
+    int fd = open_cached(path);
     if (fd < 0 && errno == EAGAIN) {
         if (lookup_may_hang(path))
             return true;
@@ -96,13 +109,24 @@ static bool is_apart(const GPtrArray *view, const char *link)
     return strcmp(link, "/") != 0 && !path_is_within(link, "/proc");
 }
 
+/* Then it is missing until a command makes it. */
+static bool is_in_empty_tmp(const GPtrArray *view, const char *path)
+{
+    for (guint i = 0; i < view->len; i++)
+        if (path_is_within(((const struct view_entry *)view->pdata[i])->path, path))
+            return false;
+    return path_is_within(path, "/tmp") || path_is_within(path, "/var/tmp");
+}
+
 static void choose(const GPtrArray *view, const char *path, const char *link)
 {
     if (!may_exist(path, LINKS_MAX))
         return;
     if (!is_apart(view, link)) {
-        unwatched = unwatched ? unwatched : g_ptr_array_new();
-        g_ptr_array_add(unwatched, g_strdup(path));
+        char *copy = g_strdup(path);
+        add_to(&unwatched, copy);
+        if (is_in_empty_tmp(view, path))
+            add_to(&temporary, copy);
         return;
     }
     if (!wires)
@@ -165,23 +189,23 @@ int tripwires_lay(struct errmsg *msg)
 
 /* --- checking --------------------------------------------------------------------------------- */
 
-static bool is_link(const char *path)
+static bool is_watched(const char *path)
 {
     g_autofree char *plain = g_canonicalize_filename(path, "/");
-    for (guint i = 0; i < wires->len; i++)
+    for (guint i = 0; wires && i < wires->len; i++)
         if (g_str_equal(plain, wire_at(i)->link))
             return true;
-    return false;
+    return temporary && g_ptr_array_find_with_equal_func(temporary, plain, g_str_equal, NULL);
 }
 
 /* Each step counts, because ".." leads out of a wire only after it has tripped. */
 bool tripwires_lie_on(const char *path)
 {
-    if (!wires)
+    if (!wires && !temporary)
         return false;
     g_autofree char *part = g_strdup(path);
     for (char *slash; (slash = strrchr(part, '/')); *slash = '\0')
-        if (is_link(part))
+        if (is_watched(part))
             return true;
     return false;
 }
@@ -191,10 +215,14 @@ GPtrArray *tripwires_find_tripped(void)
     GPtrArray *paths = NULL;
     for (guint i = 0; wires && i < wires->len; i++) {
         struct stat st;
-        if (lstat(wire_at(i)->link, &st) < 0 || st.st_atime == 0)
-            continue;
-        paths = paths ? paths : g_ptr_array_new();
-        g_ptr_array_add(paths, wire_at(i)->path);
+        if (lstat(wire_at(i)->link, &st) == 0 && st.st_atime != 0)
+            add_to(&paths, wire_at(i)->path);
+    }
+    for (guint i = 0; temporary && i < temporary->len; i++) {
+        int fd = open_cached(temporary->pdata[i]);
+        if (fd < 0 && errno == ENOENT)
+            add_to(&paths, temporary->pdata[i]);
+        close_fd(&fd);
     }
     return paths;
 }
@@ -208,4 +236,10 @@ void tripwires_reset(void)
 {
     for (guint i = 0; wires && i < wires->len; i++)
         (void)reset(wire_at(i)->link);
+    tripwires_forget_temporary(); /* a failed lookup cannot be undone */
+}
+
+void tripwires_forget_temporary(void)
+{
+    g_clear_pointer(&temporary, g_ptr_array_unref);
 }

@@ -5,9 +5,11 @@
  * A tripwire is a dangling symbolic link in place of that path. The command gets ENOENT, as it would without it, and
  * the kernel sets the link's access time. A path that is only text, such as a pattern of grep, is never looked up.
  *
- * Not noticed are a mere lstat(2), paths in /tmp, /var/tmp and /dev/shm, directories that are shown
- * in part, and shared ones such as /home itself. On a network or FUSE file system, a path is
- * assumed to exist unless the kernel knows better.
+ * In /tmp and /var/tmp a link would keep a command from making its own file. There the evidence is that the kernel
+ * remembers a failed lookup in the task's new directory, which it does not on tmpfs.
+ *
+ * Not noticed are a mere lstat(2) of a link, paths in /dev/shm, directories that are shown in part, and shared ones
+ * such as /home itself. On a network or FUSE file system, a path is assumed to exist unless the kernel knows better.
  *
  *   tripwires_choose in the node's root, tripwires_lay in the new one; both with the user's rights
  */
@@ -24,11 +26,13 @@ void tripwires_choose(const GPtrArray *view, char *const *paths, char *const *un
 /* Before root_seal. */
 NODISCARD int tripwires_lay(struct errmsg *msg);
 
-/* Does this absolute path lead to or through a wire, by its text? Then it does not exist, and the task must not look it
+/* Does this absolute path lead to or through a wire, by its text? Then it is hidden, and the task must not look it
  * up for its own purposes: that would be blamed on a command. */
 bool tripwires_lie_on(const char *path);
 /* The paths that were looked for since the wires were laid or reset. NULL: none; else g_ptr_array_unref. */
 GPtrArray *tripwires_find_tripped(void);
 void tripwires_reset(void);
+/* Ends the watch of /tmp. Call it before removing files there, which leaves the same trace as a failed lookup. */
+void tripwires_forget_temporary(void);
 /* The paths that exist, but could get no wire, such as those in /tmp. NULL: none. */
 const GPtrArray *tripwires_unwatched(void);
