@@ -44,10 +44,8 @@ const char *confine_network_hint(void)
 static void empty_dir(const char *path)
 {
     g_autoptr(GDir) dir = g_dir_open(path, 0, NULL);
-    for (const char *name; dir && (name = g_dir_read_name(dir));) {
-        tripwires_forget_temporary();
+    for (const char *name; dir && (name = g_dir_read_name(dir));)
         remove_tree_in(path, name);
-    }
 }
 
 /* Under its name in the task's directory, /tmp has none of the mounts that lie in it. Those in /dev/shm

@@ -300,12 +300,27 @@ TEST(a_file_of_the_nodes_tmp_is_no_failure_if_it_is_only_text_or_the_command_mak
     rig_put(&g, "/in", "make\nbad\ngood\n");
     assert_string_equal(run("map: grep -v @D/bots"), "done");
     assert_string_equal(run("map: mkdir -p @D; sort >@D/bots; cat @D/bots"), "done");
+    assert_string_equal(run("map: rm -rf @D; mkdir @D; sort -o @D/bots; cat @D/bots; rm -r @D"),
+                        "done");
     assert_string_equal(
         run("each: line\nmap: [ $1 != make ] || { mkdir -p @D; : >@D/bots; }; echo $1"), "done");
     assert_string_equal(run("each: line\nskip-bad: 1\nmap: [ $1 != bad ] && echo @D/bots"), "done");
     rig_put(&g, "/in", "a,b\n1,2\n");
     rig_put(&g, "/in-wider", "a,b,c\n3,4,5\n");
     assert_string_equal(run(CSV "map: grep -v @D/bots"), "done");
+    rig_end(&g);
+}
+
+TEST(a_task_is_not_blamed_for_what_an_earlier_one_has_done_in_tmp)
+{
+    begin_in_tmp();
+    put_program("@D/bots", "a\n");
+    for (unsigned i = 0; i < 40; i++) {
+        g_autofree char *name = g_strdup_printf("/in-%02u", i);
+        g_autofree char *line = g_strdup_printf("%4095s\n", i % 5 ? "good" : "make");
+        rig_put(&g, name, line);
+    }
+    assert_string_equal(run("split: 4k\nmap: ! grep make || touch @D"), "done");
     rig_end(&g);
 }
 
