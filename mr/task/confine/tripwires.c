@@ -6,6 +6,7 @@
 #include <linux/openat2.h>
 #include <mntent.h>
 #include <string.h>
+#include <sys/inotify.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -22,7 +23,8 @@ struct wire {
 
 static GArray *wires;        /* of this process; NULL: none */
 static GPtrArray *unwatched; /* likewise */
-static GPtrArray *temporary; /* those of `unwatched` that lie in the task's /tmp; likewise */
+static GArray *in_tmp;       /* wires whose `link` is only a name in /tmp; likewise */
+static int tmp_events = -1;  /* inotify's, for what commands create there */
 
 static struct wire *wire_at(guint i)
 {
@@ -34,6 +36,20 @@ static int open_cached(const char *path)
 {
     const struct open_how how = {.flags = O_PATH | O_CLOEXEC, .resolve = RESOLVE_CACHED};
     return (int)syscall(SYS_openat2, AT_FDCWD, path, &how, sizeof how);
+}
+
+static bool is_known_missing(const char *path)
+{
+    int fd = open_cached(path);
+    const bool is_missing = fd < 0 && errno == ENOENT;
+    close_fd(&fd);
+    return is_missing;
+}
+
+static void add_wire(GArray **all, const char *path, const char *link)
+{
+    *all = *all ? *all : g_array_new(FALSE, FALSE, sizeof(struct wire));
+    g_array_append_vals(*all, &(struct wire){g_strdup(path), g_strdup(link)}, 1);
 }
 
 static void add_to(GPtrArray **paths, char *path)
@@ -109,29 +125,31 @@ static bool is_apart(const GPtrArray *view, const char *link)
     return strcmp(link, "/") != 0 && !path_is_within(link, "/proc");
 }
 
-/* Then it is missing until a command makes it. */
-static bool is_in_empty_tmp(const GPtrArray *view, const char *path)
+/* The entry of the task's /tmp that a lookup of the path would miss; g_free. Or NULL. */
+static char *entry_of_tmp(const GPtrArray *view, const char *path)
 {
+    if (!g_str_has_prefix(path, "/tmp/") && !g_str_has_prefix(path, "/var/tmp/"))
+        return NULL;
+    const char *name = strstr(path, "/tmp/") + strlen("/tmp/");
+    g_autofree char *entry = g_strndup(path, (gsize)(strchrnul(name, '/') - path));
     for (guint i = 0; i < view->len; i++)
-        if (path_is_within(((const struct view_entry *)view->pdata[i])->path, path))
-            return false;
-    return path_is_within(path, "/tmp") || path_is_within(path, "/var/tmp");
+        if (path_is_within(((const struct view_entry *)view->pdata[i])->path, entry))
+            return NULL;
+    return g_steal_pointer(&entry);
 }
 
 static void choose(const GPtrArray *view, const char *path, const char *link)
 {
     if (!may_exist(path, LINKS_MAX))
         return;
-    if (!is_apart(view, link)) {
-        char *copy = g_strdup(path);
-        add_to(&unwatched, copy);
-        if (is_in_empty_tmp(view, path))
-            add_to(&temporary, copy);
+    if (is_apart(view, link)) {
+        add_wire(&wires, path, link);
         return;
     }
-    if (!wires)
-        wires = g_array_new(FALSE, FALSE, sizeof(struct wire));
-    g_array_append_vals(wires, &(struct wire){g_strdup(path), g_strdup(link)}, 1);
+    add_to(&unwatched, g_strdup(path));
+    g_autofree char *entry = entry_of_tmp(view, path);
+    if (entry)
+        add_wire(&in_tmp, path, entry);
 }
 
 void tripwires_choose(const GPtrArray *view, char *const *paths, char *const *unfollowed)
@@ -142,6 +160,53 @@ void tripwires_choose(const GPtrArray *view, char *const *paths, char *const *un
         g_autofree char *above = g_path_get_dirname(*unfollowed);
         choose(view, *unfollowed, above);
     }
+}
+
+/* --- the task's /tmp -------------------------------------------------------------------------- */
+
+static struct wire *in_tmp_at(guint i)
+{
+    return &g_array_index(in_tmp, struct wire, i);
+}
+
+static void forget_in_tmp(guint i)
+{
+    g_free(in_tmp_at(i)->path);
+    g_free(in_tmp_at(i)->link);
+    g_array_remove_index(in_tmp, i);
+}
+
+static void forget_all_in_tmp(void)
+{
+    while (in_tmp && in_tmp->len)
+        forget_in_tmp(in_tmp->len - 1);
+}
+
+/* The directory may come from an earlier task, with the traces of that one's commands. */
+static void watch_tmp(void)
+{
+    if (!in_tmp)
+        return;
+    tmp_events = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
+    if (tmp_events < 0 || inotify_add_watch(tmp_events, "/tmp", IN_CREATE | IN_MOVED_TO) < 0)
+        forget_all_in_tmp();
+    for (guint i = in_tmp->len; i-- > 0;)
+        if (is_known_missing(in_tmp_at(i)->link))
+            forget_in_tmp(i);
+}
+
+/* Such a file is the command's own, and removing it leaves the same trace as a failed lookup. */
+static void forget_created(void)
+{
+    alignas(struct inotify_event) char events[4096];
+    for (ssize_t n; in_tmp && in_tmp->len && (n = read(tmp_events, events, sizeof events)) > 0;)
+        for (const char *at = events; at < events + n;) {
+            const struct inotify_event *e = (const void *)at;
+            for (guint i = in_tmp->len; i-- > 0;)
+                if (!e->len || g_str_equal(e->name, strrchr(in_tmp_at(i)->link, '/') + 1))
+                    forget_in_tmp(i); /* without a name: the queue has overflowed */
+            at += sizeof *e + e->len;
+        }
 }
 
 /* --- laying ----------------------------------------------------------------------------------- */
@@ -184,6 +249,7 @@ int tripwires_lay(struct errmsg *msg)
         if (no < 0 && no != -ENAMETOOLONG)
             return view_error(msg, wire_at(i)->link, no);
     }
+    watch_tmp();
     return 0;
 }
 
@@ -195,13 +261,16 @@ static bool is_watched(const char *path)
     for (guint i = 0; wires && i < wires->len; i++)
         if (g_str_equal(plain, wire_at(i)->link))
             return true;
-    return temporary && g_ptr_array_find_with_equal_func(temporary, plain, g_str_equal, NULL);
+    for (guint i = 0; in_tmp && i < in_tmp->len; i++)
+        if (g_str_equal(plain, in_tmp_at(i)->link))
+            return true;
+    return false;
 }
 
 /* Each step counts, because ".." leads out of a wire only after it has tripped. */
 bool tripwires_lie_on(const char *path)
 {
-    if (!wires && !temporary)
+    if (!wires && !in_tmp)
         return false;
     g_autofree char *part = g_strdup(path);
     for (char *slash; (slash = strrchr(part, '/')); *slash = '\0')
@@ -218,12 +287,10 @@ GPtrArray *tripwires_find_tripped(void)
         if (lstat(wire_at(i)->link, &st) == 0 && st.st_atime != 0)
             add_to(&paths, wire_at(i)->path);
     }
-    for (guint i = 0; temporary && i < temporary->len; i++) {
-        int fd = open_cached(temporary->pdata[i]);
-        if (fd < 0 && errno == ENOENT)
-            add_to(&paths, temporary->pdata[i]);
-        close_fd(&fd);
-    }
+    forget_created();
+    for (guint i = 0; in_tmp && i < in_tmp->len; i++)
+        if (is_known_missing(in_tmp_at(i)->link))
+            add_to(&paths, in_tmp_at(i)->path);
     return paths;
 }
 
@@ -236,10 +303,5 @@ void tripwires_reset(void)
 {
     for (guint i = 0; wires && i < wires->len; i++)
         (void)reset(wire_at(i)->link);
-    tripwires_forget_temporary(); /* a failed lookup cannot be undone */
-}
-
-void tripwires_forget_temporary(void)
-{
-    g_clear_pointer(&temporary, g_ptr_array_unref);
+    forget_all_in_tmp(); /* a failed lookup cannot be undone */
 }

@@ -6,7 +6,7 @@
  * the kernel sets the link's access time. A path that is only text, such as a pattern of grep, is never looked up.
  *
  * In /tmp and /var/tmp a link would keep a command from making its own file. There the evidence is that the kernel
- * remembers a failed lookup in the task's new directory, which it does not on tmpfs.
+ * remembers a failed lookup of a name that no command has created. It remembers none on tmpfs.
  *
  * Not noticed are a mere lstat(2) of a link, paths in /dev/shm, directories that are shown in part, and shared ones
  * such as /home itself. On a network or FUSE file system, a path is assumed to exist unless the kernel knows better.
@@ -32,7 +32,5 @@ bool tripwires_lie_on(const char *path);
 /* The paths that were looked for since the wires were laid or reset. NULL: none; else g_ptr_array_unref. */
 GPtrArray *tripwires_find_tripped(void);
 void tripwires_reset(void);
-/* Ends the watch of /tmp. Call it before removing files there, which leaves the same trace as a failed lookup. */
-void tripwires_forget_temporary(void);
 /* The paths that exist, but could get no wire, such as those in /tmp. NULL: none. */
 const GPtrArray *tripwires_unwatched(void);
