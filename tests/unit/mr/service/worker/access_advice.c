@@ -311,6 +311,18 @@ TEST(a_file_of_the_nodes_tmp_is_no_failure_if_it_is_only_text_or_the_command_mak
     rig_end(&g);
 }
 
+TEST(a_command_makes_its_own_file_in_var_tmp_although_the_nodes_tmp_is_allowed)
+{
+    begin_in_tmp();
+    g_autofree char *old = g_strdup(getenv("TMPDIR"));
+    T_OK(setenv("TMPDIR", "/var/tmp", 1));
+    dir = t_tmpdir();
+    T_OK(old ? setenv("TMPDIR", old, 1) : unsetenv("TMPDIR"));
+    g.job_access = "/tmp:rw";
+    assert_string_equal(run("map: sort -o @D; cat @D; rm @D"), "done");
+    rig_end(&g);
+}
+
 TEST(a_task_is_not_blamed_for_what_an_earlier_one_has_done_in_tmp)
 {
     begin_in_tmp();
