@@ -188,11 +188,12 @@ static void watch_tmp(void)
     if (!in_tmp)
         return;
     tmp_events = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
-    if (tmp_events < 0 || inotify_add_watch(tmp_events, "/tmp", IN_CREATE | IN_MOVED_TO) < 0)
-        forget_all_in_tmp();
-    for (guint i = in_tmp->len; i-- > 0;)
-        if (is_known_missing(in_tmp_at(i)->link))
+    for (guint i = in_tmp->len; i-- > 0;) {
+        g_autofree char *dir = g_path_get_dirname(in_tmp_at(i)->link);
+        if (inotify_add_watch(tmp_events, dir, IN_CREATE | IN_MOVED_TO) < 0 ||
+            is_known_missing(in_tmp_at(i)->link))
             forget_in_tmp(i);
+    }
 }
 
 /* Such a file is the command's own, and removing it leaves the same trace as a failed lookup. */
