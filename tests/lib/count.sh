@@ -13,5 +13,6 @@ cat jobs/wc/wait
 cat jobs/wc/out/part-* | LC_ALL=C sort >/tmp/ours
 cat text/* | tr -cs A-Za-z '\n' | sed '/^$/d' | LC_ALL=C sort | uniq -c | awk '{ print $2 "\t" $1 }' | LC_ALL=C sort >/tmp/theirs
 cmp /tmp/ours /tmp/theirs
-printf 'input: /text/*\nmap: [ ! -e /tmp/wc.job ] && cat >/tmp/own\ntries: 1\n' >jobs/confined.job
+# With the whole path the task would fail, for having gone on without a hidden file.
+printf 'input: /text/*\nmap: cd /tmp && [ ! -e wc.job ] && cat >/tmp/own\ntries: 1\n' >jobs/confined.job
 grep ^done jobs/confined/wait
