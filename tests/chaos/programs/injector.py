@@ -58,7 +58,9 @@ WEIGHTS = {"crash": 14, "restart": 3, "remount": 2, "evict": 8, "evict-rival": 6
 HARMLESS = {"guest": {"restart", "rival", "node", "signals", "shard-move", "kill-job", "cancel-query",
                       "slow-link", "slow-disk", "flapping-link", "flapping-disk", "planned-restart"}}
 HARMLESS["writeback"] = HARMLESS["guest"] | {"all-nodes"}
-HARMLESS["ordinary"] = HARMLESS["writeback"] | {"timeout", "lost-answers"}
+# These cost the unlinked files, and with their buffers the changes in progress. So the browser, which has some, sits them out.
+HARMLESS_BUT_TO_UNLINKED = {"timeout", "lost-answers"}
+HARMLESS["ordinary"] = HARMLESS["writeback"] | HARMLESS_BUT_TO_UNLINKED
 RIVALS = "sqlite-delete", "sqlite-truncate", "sqlite-persist"
 GUEST_TIMEOUT_SECONDS = 65  # after which a node has certainly given up a silent guest
 # The seconds for which a part is slow. The first period lets its node notice that and hand over.
@@ -94,8 +96,11 @@ class Injector:
     def inject(self, fault):
         self.random = random.Random(f"{self.lane.seed} {self.lane.number}")
         self.lane.note(f"FAULT {self.lane.number}: {fault}")
+        absent = self.services_of("browser") if fault in HARMLESS_BUT_TO_UNLINKED & HARMLESS[self.lane.kind] else []
+        service.stop(absent)
         getattr(self, fault.replace("-", "_"))()
         self.release()
+        service.start(absent)
         self.lane.note(f"FAULT {self.lane.number} is over")
 
     def aim(self, preferred=(), may_release=True):
