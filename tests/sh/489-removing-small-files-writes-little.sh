@@ -29,9 +29,16 @@ await_flush() {
 }
 written() { awk '/^wchar/ { print $2 }' "/proc/$(node_pid 1)/io"; }
 remove_some() { for d in $(seq 15); do seq -f "mnt/$d/%g" "$1" 20 400; done | xargs rm; }
+# A compaction of the new files may follow that flush, and is no cost of the removals.
+has_settled() {
+    now=$(written)
+    if [ "$now" -gt $((before + 1000000)) ]; then before=$now calm=0; fi
+    [ $((calm += 1)) -gt 50 ]
+}
 
 await_flush touch mnt/kept
-before=$(written)
+before=0
+wait_for 120 has_settled || fail "the node keeps writing"
 for round in 1 2 3; do await_flush remove_some "$round"; done
 await_flush touch mnt/kept
 bytes=$(($(written) - before))
