@@ -87,6 +87,10 @@ static void play(struct sim *s, const struct script *script, unsigned step)
     struct sim_node *first = &s->nodes[0], *end = first + script->away;
     struct bulk_writer *writer = bulk_add(s, 0, VALUE);
     sim_step(s, SEC(3));
+    /* A group that is created later has no store to remove, so a cramped disk would never have room for it. */
+    for (uint32_t gid = 1; gid <= script->groups; gid++)
+        for (; !node_group(first->node, gid); sim_step(s, s->now + MS(100)))
+            CHECK(s, s->now < PATIENCE, "group %u is not created", gid);
     write_values(s, writer, 4);
     sim_step(s, s->now + SEC(5));
     for (struct sim_node *sn = first; sn < end; sn++)
