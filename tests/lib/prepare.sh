@@ -6,7 +6,7 @@
 #   test_packages TIERS       prints what the tests of these tiers need besides: those of tests/packages
 #   install_packages NAME...  those that are not installed, by apt-get
 #   build_into DIR OPTION...  meson setup with these options, and ninja of $targets or all. The log, DIR.log, is shown
-#                             only if it fails. mold, where installed, links the test programs in a tenth of the time
+#                             only if it fails. mold, where it works, links the test programs in a tenth of the time
 #   set_up_and_build OPTION...  the same for $dir, with all output
 #   glib_first                prints C flags with which build_into precompiles glib.h
 #   progress WHAT COUNTER COMMAND...
@@ -97,13 +97,20 @@ precompile_glib() (
         sha256sum glib.h.gch >glib.h.gch.sum
 )
 
+# That of Debian 13 cannot read the linker scripts of GCC 16.
+mold_links() (
+    program=$(mktemp) || exit
+    trap 'rm -f "$program"' EXIT
+    echo 'int main(void) { return 0; }' | ${CC:-cc} -fuse-ld=mold -x c -o "$program" - 2>/dev/null
+)
+
 # A directory that is there may have been set up by hand, with other options or before packages were installed. So it is
 # configured again, but only once in a run.
 this_run=$(date +%s.%N)
 set_up() { # OPTION...
     if [ ! -f "$dir/build.ninja" ]; then
         linker=
-        ! command -v mold >/dev/null || linker='CC_LD=mold CXX_LD=mold'
+        ! mold_links || linker='CC_LD=mold CXX_LD=mold'
         env $linker meson setup "$dir" "$top" "$@"
     elif [ $# -gt 0 ] && [ "$(cat "$dir/set-up" 2>/dev/null)" != "$this_run $*" ]; then
         meson setup --reconfigure "$dir" "$top" "$@"
