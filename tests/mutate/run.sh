@@ -87,7 +87,8 @@ export CCACHE_DEPEND=1 CCACHE_NOHASHDIR=1 # $T has another name each time
 for server in postgresql redis; do ln -sr "${RAFTFS_BUILD:-$top/build}/$server" "$T"; done
 cd "$T" || exit 1
 # Each bug is compiled and linked, which full debug information and the default linker make several times as slow.
-! command -v mold >/dev/null || export CC_LD=mold CXX_LD=mold
+# shellcheck source=../lib/prepare.sh
+! (. "$top/tests/lib/prepare.sh" 2>/dev/null && mold_links) || export CC_LD=mold CXX_LD=mold
 meson setup build -Ddebug=false -Doptimization=1 >setup.log 2>&1 || {
     tail -n 20 setup.log
     exit 1
