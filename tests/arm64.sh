@@ -26,8 +26,19 @@ fail() {
 }
 
 # qemu-user ignores MADV_REMOVE and limits of memory, and adds its own to a process's; it has no seccomp, ptrace or
-# subreaper. No task is short there, and sending 32 MiB through TLS takes longer than a test waits.
-not_emulated='a_command_may_reserve_more_addresses_than_it_may_use_memory
+# subreaper, and its vfork does not wait. No task is short there, and sending 32 MiB through TLS takes longer than a test waits.
+not_emulated='a_missing_program_gives_its_errno
+a_program_can_lead_its_own_session
+a_dependant_waits_for_the_recovery_and_shares_its_result
+a_hidden_caller_is_fenced_only_if_a_hidden_one_has_taken_the_lock
+a_locker_in_execve_does_not_hold_up_the_judgement
+a_saved_dependant_is_not_mistaken_for_a_later_process_with_its_id
+lost_locks_that_are_unchanged_fence_without_being_listed_again
+proc_is_read_only_after_a_loss_and_once_for_each_process
+the_child_of_a_holder_that_exits_stays_fenced_until_its_own_exit
+the_locker_counts_without_a_descriptor_but_a_later_process_with_its_id_does_not
+the_other_children_of_a_locker_that_has_passed_the_descriptor_on_are_spared
+a_command_may_reserve_more_addresses_than_it_may_use_memory
 a_function_that_goes_wrong_ends_its_attempt_and_no_more
 a_limit_that_ends_a_part_of_a_command_is_named
 a_truncated_file_counts_although_it_is_gone
@@ -135,6 +146,7 @@ build_and_test() { # DIR WHAT...
     task=$work/libexec/raftfs/raftfs-task
     install -D "$build/gcc/tests/lib/emulated_task" "$task"
     ln -sf "$work/build/mr/raftfs-task" "$task.emulated"
+    ln -sfn "$work/sysroot/usr/lib/aarch64-linux-gnu/gconv" "$task.gconv"
     for what; do "test_$what"; done
 }
 

@@ -20,11 +20,13 @@ int main(int argc, char **argv)
 {
     g_autofree char *self = g_file_read_link("/proc/self/exe", NULL);
     g_autofree char *real = g_strconcat(self, ".emulated", NULL);
+    g_autofree char *gconv = g_strconcat(self, ".gconv", NULL);
 
     if (argc == 2 && strcmp(argv[1], "start") == 0 && !fork_server_run(&argc, &argv))
         return 0;
     (void)prctl(PR_SET_CHILD_SUBREAPER, 1); /* qemu 7 refuses that, too */
     (void)prctl(PR_CAPBSET_DROP, CAP_SYS_ADMIN);
+    (void)g_setenv("GCONV_PATH", gconv, TRUE); /* tasks do not inherit the test's */
     execv(real, argv);
     perror(real);
     return 1;
