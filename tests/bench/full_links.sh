@@ -46,7 +46,7 @@ transfer() {
 # The directories are made first, which spreads them over the groups. A save waits only for bulk writes in its own
 # group, so with all in one the result would depend on whether the large file happens to be there too.
 make_small_files() {
-    seq -f "$at/small/%g" $small_files | xargs -d '\n' mkdir -p || return
+    seq -f "$at/small/%g" $small_files | xargs -r -d '\n' mkdir -p || return
     for i in $(seq $small_files); do printf %4000s '' >"$at/small/$i/old" || return; done
 }
 time_small_files() { # save|load; prints the mean and the longest time once there is a file `stop`
