@@ -78,7 +78,6 @@ static int set_up(void **unused UNUSED)
     lost_fd = memfd_create("lost", MFD_CLOEXEC);
     T_OK(fstat(lost_fd, &st));
     T_OK(pipe2(life, O_CLOEXEC));
-    T_OK(prctl(PR_SET_CHILD_SUBREAPER, 1));
     the_lock = (struct lost_lock){.ino = st.st_ino, .handle = 1, .locker = INT32_MAX};
     fate = HELD;
     waits = listings = 0;
@@ -247,6 +246,7 @@ TEST_WITH(a_hidden_caller_is_fenced_only_if_a_hidden_one_has_taken_the_lock, set
 /* The exit has removed the descriptor before its FLUSH arrives. */
 TEST_WITH(the_child_of_a_holder_that_exits_stays_fenced_until_its_own_exit, set_up, tear_down)
 {
+    T_OK(prctl(PR_SET_CHILD_SUBREAPER, 1)); /* to wait for the orphan */
     const struct family f = start_family(false);
 
     fate = LOST;
