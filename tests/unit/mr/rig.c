@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 static struct rig *current;
@@ -179,6 +180,10 @@ void rig_restart(struct rig *r, unsigned node)
     const char *cause;
     lacks_namespaces = mr_service_confinement(s, &cause) == MR_CANNOT_CONFINE &&
                        (geteuid() != 0 || g_str_has_prefix(cause, "making mounts"));
+    if (lacks_namespaces) { /* only a mount leads a command through a closed directory */
+        g_autofree char *above = g_path_get_dirname(o.data);
+        T_OK(chmod(above, 0711));
+    }
     T_OK_MSG(mr_service_start(s, &msg), &msg);
     pthread_rwlock_wrlock(&nodes_lock);
     r->node[node] = s;
